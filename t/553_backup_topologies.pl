@@ -16,7 +16,7 @@ my $cluster = PatroniCluster->new('unshared', members => 2, dcs => { LONG_LEASE 
 my ($one, $two) = $cluster->nodes;
 my $repository = PatroniCluster::make_directory("$cluster->{base}/repository");
 
-sub enable { my ($node) = @_; return ctl($node, qw(backup enable --force --repository), $repository); }
+sub enable { my ($node, @words) = @_; return ctl($node, qw(backup enable --force --repository), $repository, @words); }
 
 sub test_sites
 {
@@ -35,9 +35,12 @@ sub test_sites
 	like(enable($new), qr/^0 .*once it is promoted/s, 'the standby site is only configured');
 	like(ctl($new, qw(backup now)), qr/^1 .*standby cluster takes no backups/s, '... refuses to take one');
 	is(reasons_of($new), '', '... and misses none');
+	my ($label) = ctl($old, qw(backup now)) =~ /Success: backup (\S+)/;
+	like(ctl($new, qw(backup list)), qr/^0 .*\| \Q$label\E .*The primary site or cluster takes/s, '... and lists the latest of the primary site');
+	like(ctl($new, qw(copy create --time), '2001-01-01 00:00+00'), qr/^1 .*If each site has its own repository/s, 'a copy that fails there mentions the other site');
 	$north->wait_for('south could take over', sub { $old->rest('/metrics')->{content} =~ /^patroni_multisite_can_take_over\S+ 1/m }, every_ms => 500);
 	like(ctl($old, qw(site-switchover --force --target-site south)), qr/^0 /, 'the sites are switched');
-	is(wait_for_backups($south, 2)->{backups}[-1]{type}, 'full', 'the new primary site takes a backup');
+	is(wait_for_backups($south, 3)->{backups}[-1]{type}, 'full', 'the new primary site takes a backup');
 	ok($new->wait_for_log(qr/owns the backup repository: this site is the primary site/), '... into the same stanza, without waiting');
 	$_->stop for $old, $new;
 	return;
@@ -54,11 +57,11 @@ sub test_citus
 		database => CitusCluster::DATABASE);
 	for my $group (0, 1)
 	{
-		like(enable($nodes[$group]), qr/^0 /, "backups of group $group are enabled");
+		like(enable($nodes[$group], '--group', $group), qr/^0 /, "backups of group $group are enabled");
 		is(scalar labels_in($repository, "$nodes[$group]{config}{scope}-$group"), 1, '... in its own stanza');
 	}
-	like(ctl($nodes[1], qw(backup verify)), qr/^0 /, 'the backup of a worker is verified');
-	like(ctl($nodes[1], qw(backup verify --group 0)), qr/^1 .*on a node of group 0/s, '... but not that of another group');
+	like(ctl($nodes[1], qw(backup verify --group 1)), qr/^0 /, 'the backup of a worker is verified');
+	like(ctl($nodes[1], qw(backup verify --group 0)), qr/^0 /, '... and that of another group');
 	return;
 }
 

@@ -18,7 +18,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "base/remove_tree.h"
+#include "cluster/citus_groups.h"
 #include "cluster/fields.h"
 #include "cluster/text.h"
 #include "ctl/backup/backup.h"
@@ -114,24 +114,13 @@ list_copies(const Ctl *ctl, const char *parent, Error *error)
 	return ok;
 }
 
-/* The agent exits with its server, and so releases the lock. */
 static bool
-remove_copy(const Settings *member, const char *parent, const char *name, Error *error)
+remove_copy(const Settings *member, const char *name, Error *error)
 {
-	Copy copy;
-	bool ok = copy_open(&copy, parent, name, error) && copy_is_unused(&copy, member, error);
-	pid_t postmaster = ok ? copy_postmaster(&copy) : 0;
-
-	if (ok && !copy_lock(&copy, postmaster != 0 && kill(postmaster, SIGQUIT) == 0))
-	{
-		ok = error_set(error, "copy \"%s\" is being created or removed", name);
-		error_hint(error, "Wait for the other \"patroni_ctl copy\", or interrupt it.");
-	}
-	ok = ok && copy_remove_files(&copy, error) && remove_tree(copy.directory, error);
-	if (ok)
-		printf("Success: copy \"%s\" is removed\n", name);
-	copy_close(&copy);
-	return ok;
+	if (!copy_remove_workers(member, name, "", error) || !copy_remove(member, name, error))
+		return false;
+	printf("Success: copy \"%s\" is removed\n", name);
+	return true;
 }
 
 /* "name" is NULL for the list.  Neither needs the DCS. */
@@ -148,12 +137,11 @@ list_or_remove(const Ctl *ctl, const char *name)
 	if (!ok)
 		return false;
 	error_clear(&error);
-	backup_path(&settings, COPY_DIRECTORY, parent);
+	copy_parent(&settings, parent);
 	ok = data_owner_enter(&settings, &error);
 	if (ok)
 	{
-		ok = name != NULL ? remove_copy(&settings, parent, name, &error)
-						  : list_copies(ctl, parent, &error);
+		ok = name != NULL ? remove_copy(&settings, name, &error) : list_copies(ctl, parent, &error);
 		data_owner_leave();
 	}
 	settings_free(&settings);
@@ -200,6 +188,12 @@ read_arguments(const Ctl *ctl, const char *verb, const char *name, json_t *plan)
 		return "These options are for 'copy restore'.";
 	if (ctl->values[OPTION_SINCE] != NULL && strcmp(verb, "drops") != 0)
 		return "'--since' is for 'copy drops'.";
+	if (strcmp(verb, "create") == 0 && ctl->is_citus &&
+		(json_object_get(request, "target") == NULL || ctl->values[OPTION_TARGET_LSN] != NULL ||
+		 ctl->values[OPTION_FROM_BACKUP] != NULL || ctl->values[OPTION_TARGET_TIMELINE] != NULL))
+		return "A copy of a Citus cluster needs '--time' or '--name', because each group has its "
+			   "own positions, backups and timelines. \"patroni_ctl backup points\" lists the "
+			   "names.";
 	if (strcmp(verb, "create") == 0)
 		return json_object_get(request, "kind") == NULL ? RESTORE_NO_TARGET : NULL;
 	if (json_object_size(request) > 0 || ctl->values[OPTION_DIRECTORY] != NULL)
@@ -217,11 +211,12 @@ run_verb(Ctl *ctl, const char *verb, const char *name, json_t *plan, const When 
 {
 	if (strcmp(verb, "list") == 0 || strcmp(verb, "remove") == 0)
 		return list_or_remove(ctl, strcmp(verb, "remove") == 0 ? name : NULL);
-	if (ctl->is_citus)
-		return ctl_refuse(
-			"cannot copy a Citus cluster: its queries would go to the running workers");
+	ctl->has_group = ctl->is_citus;
+	ctl->group = CITUS_COORDINATOR;
 	if (strcmp(verb, "drops") == 0)
-		return copy_drops(ctl, since->wall_us);
+		return backup_is_own_group(ctl)
+				   ? copy_drops(ctl, since->wall_us)
+				   : ctl_refuse("this command must run on a node of the coordinator, group 0");
 	return strcmp(verb, "create") == 0 ? copy_create(ctl, name, plan) : copy_restore(ctl, name);
 }
 

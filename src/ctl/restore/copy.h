@@ -9,7 +9,8 @@
  *      log         of the server
  *      files       data, tablespaces and pgbackrest.conf; with --directory, a link to them
  *      note        JSON: "target", "database", "created_at", and later "program", which
- *                  means that the recovery has finished, and "failure"
+ *                  means that the recovery has finished, "failure", and for Citus "workers"
+ *                  (copy_groups.c)
  *-------------------------------------------------------------------------
  */
 #ifndef PATRONI_CTL_RESTORE_COPY_H
@@ -19,6 +20,7 @@
 
 #define COPY_NAME_BYTES_MAX 63 /* of a copy, and of anything in PostgreSQL */
 #define COPY_CONNINFO_MAX	(2 * COPY_NAME_BYTES_MAX + 16)
+#define COPY_GROUP_NAME_MAX (COPY_NAME_BYTES_MAX + 16)
 
 typedef struct Copy
 {
@@ -31,7 +33,24 @@ typedef struct Copy
 	int lock_fd;
 } Copy;
 
+typedef struct CopyGroup
+{
+	int number;
+	PGconn *conn; /* owned */
+} CopyGroup;
+
+/* A session in the copy of each Citus group. */
+typedef struct CopyGroups
+{
+	CopyGroup *items; /* owned; the coordinator is the first */
+	int count;
+} CopyGroups;
+
 /* copy_files.c */
+extern const char *copy_parent(const Settings *member, char parent[PATH_MAX]);
+extern bool copy_remove(const Settings *member, const char *name, Error *error) MUST_CHECK;
+extern bool copy_remove_workers(const Settings *member, const char *name, const char *kept,
+								Error *error) MUST_CHECK;
 extern bool copy_open(Copy *copy, const char *parent, const char *name, Error *error) MUST_CHECK;
 extern void copy_close(Copy *copy);
 extern bool copy_lock(Copy *copy, bool waits);
@@ -48,6 +67,19 @@ extern void copy_fail(Copy *copy, const Error *cause);
 /* copy_create.c */
 extern bool copy_create(Ctl *ctl, const char *name, json_t *plan);
 
+/* copy_groups.c */
+extern const char *copy_group_name(const char *name, int group, char part[COPY_GROUP_NAME_MAX]);
+extern bool copy_has_citus(PGconn *conn);
+extern bool copy_find_workers(const Copy *copy, const Settings *member, json_t *workers,
+							  Error *error) MUST_CHECK;
+extern bool copy_join_groups(Copy *copy, const Settings *member, json_t *workers,
+							 Error *error) MUST_CHECK;
+extern bool copy_groups_open(CopyGroups *groups, const Copy *copy, const json_t *workers,
+							 const Settings *member, const char *database, const char *encoding,
+							 Error *error) MUST_CHECK;
+extern void copy_groups_close(CopyGroups *groups);
+extern PGconn *copy_groups_find(const CopyGroups *groups, const char *number);
+
 /* copy_drops.c, copy_restore.c */
 extern bool copy_drops(Ctl *ctl, int64_t since_us);
 extern bool copy_restore(Ctl *ctl, const char *name);
@@ -59,7 +91,5 @@ extern Lsn copy_archive_recent_wal(PGconn *primary, Error *error);
 /* cmd_copy.c */
 extern void copy_print_command(const Ctl *ctl, const char *verb);
 extern void copy_print_option(const char *option, const char *value);
-
-#define COPY_DIRECTORY "copies" /* for backup_path() */
 
 #endif /* PATRONI_CTL_RESTORE_COPY_H */

@@ -3,7 +3,8 @@
  * copy_create.c
  *      patroni_ctl copy create: recovers a private copy, and passes it to its agent.
  *
- * The only effect on the cluster is an empty transaction and a WAL switch on the primary.
+ * The only effect on the cluster is an empty transaction and a WAL switch on the primary.  For Citus,
+ * that is done for the coordinator and then for each worker that its copy knows (copy_groups.c).
  *-------------------------------------------------------------------------
  */
 #include "ctl/restore/copy.h"
@@ -22,6 +23,8 @@
 #include "base/clock.h"
 #include "base/privilege.h"
 #include "base/remove_tree.h"
+#include "cluster/citus_groups.h"
+#include "cluster/fields.h"
 #include "cluster/text.h"
 #include "ctl/backup/backup.h"
 #include "ctl/local_server.h"
@@ -93,14 +96,17 @@ claim(Creation *run, const char *name, Error *error)
 	if (outside != NULL &&
 		removal_check_path(run->settings.data_dir, outside, error) == REMOVAL_IN_USE)
 		return error_set(error, "directory \"%s\" is inside the data directory", outside);
-	if (!make_directory(backup_path(&run->settings, "", path), error) ||
-		!make_directory(backup_path(&run->settings, COPY_DIRECTORY, run->parent), error))
+	copy_parent(&run->settings, run->parent);
+	snprintf(path, sizeof(path), "%.*s", (int) (strrchr(run->parent, '/') - run->parent),
+			 run->parent);
+	if (!make_directory(path, error) || !make_directory(run->parent, error))
 		return false;
 	snprintf(path, sizeof(path), "%s/%s", run->parent, name);
 	if (!make_directory(path, error) || !copy_open(&run->copy, run->parent, name, error))
 		return false;
 	if (copy_lock(&run->copy, false))
-		return copy_is_unused(&run->copy, &run->settings, error);
+		return copy_is_unused(&run->copy, &run->settings, error) &&
+			   copy_remove_workers(&run->settings, name, "", error);
 	error_set(error, "copy \"%s\" exists already", name);
 	error_hint(error, "Give another name, or run: patroni_ctl copy remove %s", name);
 	return false;
@@ -156,6 +162,44 @@ find_former_system(const Creation *run, ClusterView *former)
 		   strcmp(former->system_identifier, run->group->view.system_identifier) != 0;
 }
 
+/* Add to the hint for a target that was not found.  Returns false. */
+static bool
+mention_other_site(const Creation *run, Error *error)
+{
+	const Error cause = *error;
+
+	if (run->group->view.site_json != NULL && run->ctl->values[OPTION_REPOSITORY] == NULL)
+		error_hint(error,
+				   "%s%sIf each site has its own repository, a time at which the other site was "
+				   "the primary is only in that one: run this command there.%s",
+				   cause.hint, cause.hint[0] != '\0' ? " " : "",
+				   group_is_standby_cluster(run->group)
+					   ? " The last minute may not be archived yet; only a copy in the primary "
+						 "site waits for it."
+					   : "");
+	return false;
+}
+
+/* The repository of a standby cluster or site need not have the timeline that it follows now. */
+static bool
+plan_for_repository(Creation *run, const ClusterView *view, Error *error)
+{
+	json_t *plan = run->recovery.plan;
+	Error second;
+
+	if (restore_plan(plan, &run->source, view, error))
+		return true;
+	if (!group_is_standby_cluster(run->group) || json_is_true(json_object_get(plan, "is_detached")))
+		return false;
+	json_object_set_new(plan, "is_detached", json_true());
+	if (!restore_plan(plan, &run->source, view, &second))
+		return false;
+	ctl_warn("using timeline %lld, the last one in the repository: %s",
+			 (long long) number_of(plan, "timeline"), error->message);
+	error_clear(error);
+	return true;
+}
+
 static bool
 make_plan(Creation *run, Error *error)
 {
@@ -165,8 +209,11 @@ make_plan(Creation *run, Error *error)
 
 	if (is_former)
 		json_object_set_new(plan, "is_detached", json_true());
-	if (!restore_plan(plan, &run->source, is_former ? &former : &run->group->view, error))
-		return error_wrap(error, "cannot restore from \"%s\"", backup_repository(&run->source));
+	if (!plan_for_repository(run, is_former ? &former : &run->group->view, error))
+	{
+		error_wrap(error, "cannot restore from \"%s\"", backup_repository(&run->source));
+		return mention_other_site(run, error);
+	}
 	if (json_is_true(json_object_get(plan, "is_detached")) ||
 		number_of(plan, "timeline") != number_of(plan, "left_timeline"))
 		run->recovery.minimum_lsn = 0;
@@ -200,7 +247,9 @@ find_and_fetch(Creation *run, Error *error)
 		return fetch(run, error);
 	memcpy(member.data_dir, run->settings.data_dir, sizeof(member.data_dir));
 	if (restore_is_same_system(member.data_dir, plan))
-		return restore_find_target(&run->recovery, &member, true, error) && fetch(run, error);
+		return restore_find_target(&run->recovery, &member, true, error)
+				   ? fetch(run, error)
+				   : mention_other_site(run, error);
 	if (!fetch(run, error))
 		return false;
 	if (restore_find_target(&run->recovery, &run->source, true, error))
@@ -210,7 +259,7 @@ find_and_fetch(Creation *run, Error *error)
 				   "Check the target. For the last state of PostgreSQL %d, use --latest with this "
 				   "--bin-dir.",
 				   (int) number_of(plan, "major"));
-	return false;
+	return mention_other_site(run, error);
 }
 
 /*
@@ -253,11 +302,15 @@ static bool
 recover(Creation *run, Error *error)
 {
 	ScratchServer server = { .log_fd = run->log_fd };
+	Recovery recovery = run->recovery;
 	PGconn *conn;
 	bool ok;
 
 	printf("Replaying the archived WAL; the log is %s.\n", run->copy.log);
-	conn = restore_scratch_open(&run->recovery, &run->source, false, &server, error);
+	/* this leaves out the member's libraries, of which Citus would connect to the live nodes */
+	if (run->ctl->is_citus)
+		recovery.settings = NULL;
+	conn = restore_scratch_open(&recovery, &run->source, false, &server, error);
 	/* connections are often forbidden just before DROP DATABASE */
 	ok = conn != NULL &&
 		 local_server_run(conn,
@@ -266,11 +319,11 @@ recover(Creation *run, Error *error)
 						  NULL, error) &&
 		 select_database(run, conn, error) &&
 		 restore_check_databases(&run->recovery, conn, error) &&
-		 scratch_roll_back_prepared(conn, error) &&
+		 (run->ctl->is_citus || scratch_roll_back_prepared(conn, error)) &&
 		 local_server_run(conn, "ALTER SYSTEM SET default_transaction_read_only = on", NULL, error);
 	PQfinish(conn);
 	scratch_stop(&server, ok ? SIGINT : SIGQUIT);
-	memcpy(run->recovery.last_commit, server.last_commit, sizeof(server.last_commit));
+	json_object_set_new(run->recovery.plan, "last_commit", cluster_json_text(server.last_commit));
 	return ok;
 }
 
@@ -310,57 +363,6 @@ start_agent(Creation *run, Error *error)
 	return true;
 }
 
-/* psql takes a name with "=", or one that looks like a URI, for a connection string. */
-static void
-print_psql(const Creation *run, const char *database)
-{
-	const struct passwd *owner = privilege_has_root() ? getpwuid(geteuid()) : NULL;
-	char conninfo[COPY_CONNINFO_MAX];
-	char host[PATH_MAX];
-
-	fputs("    ", stdout);
-	if (owner != NULL)
-		printf("runuser -u %s -- ", owner->pw_name);
-	fputs("psql", stdout);
-	copy_print_option("-h", copy_host(&run->copy, host));
-	printf(" -p %d", SCRATCH_PORT);
-	copy_print_option("-U", scratch_superuser(&run->settings));
-	copy_print_option("-d", strpbrk(database, "=:") != NULL ? copy_conninfo(database, conninfo)
-															: database);
-	putchar('\n');
-}
-
-static void
-print_restore(const Creation *run, const char *database, const char *table)
-{
-	copy_print_command(run->ctl, "restore");
-	printf(" %s", run->copy.name);
-	copy_print_option("-d", database);
-	copy_print_option("-t", table);
-	putchar('\n');
-}
-
-static void
-print_result(const Creation *run)
-{
-	const char *database =
-		run->ctl->values[OPTION_DATABASE] != NULL ? run->ctl->values[OPTION_DATABASE] : "DATABASE";
-
-	restore_print_warnings(run->recovery.warnings);
-	printf("Success: copy \"%s\" is running\n", run->copy.name);
-	if (run->recovery.last_commit[0] != '\0')
-		printf("Its last transaction ended at %s.\n", run->recovery.last_commit);
-	puts("To connect:");
-	print_psql(run, database);
-	puts("To bring back a dropped table (for a truncated one, add --data-only):");
-	print_restore(run, database, "TABLE");
-	puts("To bring back a dropped database (for a schema, add --schema):");
-	print_restore(run, database, "");
-	puts("To remove the copy:");
-	copy_print_command(run->ctl, "remove");
-	printf(" %s\n", run->copy.name);
-}
-
 static bool
 create_as_owner(Creation *run, const char *name, Error *error)
 {
@@ -369,7 +371,7 @@ create_as_owner(Creation *run, const char *name, Error *error)
 	session_clear_environment();
 	if (create_files(run, error) && build(run, error) && start_agent(run, error))
 	{
-		print_result(run);
+		restore_print_warnings(run->recovery.warnings);
 		return true;
 	}
 	copy_fail(&run->copy, error);
@@ -396,9 +398,9 @@ create(Creation *run, const char *name)
 	return ok || ctl_report(&error);
 }
 
-/* Create and start the copy for a plan with a valid "request".  Blocks.  Prints the outcome. */
-bool
-copy_create(Ctl *ctl, const char *name, json_t *plan)
+/* The copy of the cluster, or of the Citus group that "ctl" names.  Prints its errors. */
+static bool
+create_one(Ctl *ctl, const char *name, json_t *plan)
 {
 	Creation run = { .ctl = ctl, .copy.lock_fd = -1, .log_fd = -1 };
 	CtlCluster *cluster;
@@ -423,5 +425,169 @@ copy_create(Ctl *ctl, const char *name, json_t *plan)
 	json_decref(run.recovery.warnings);
 	settings_free(&run.settings);
 	cluster_unload(cluster);
+	return ok;
+}
+
+/* psql takes a name with "=", or one that looks like a URI, for a connection string. */
+static void
+print_psql(const Copy *copy, const Settings *member, const char *database)
+{
+	const struct passwd *owner = privilege_has_root() ? getpwuid(geteuid()) : NULL;
+	char conninfo[COPY_CONNINFO_MAX];
+	char host[PATH_MAX];
+
+	fputs("    ", stdout);
+	if (owner != NULL)
+		printf("runuser -u %s -- ", owner->pw_name);
+	fputs("psql", stdout);
+	copy_print_option("-h", copy_host(copy, host));
+	printf(" -p %d", SCRATCH_PORT);
+	copy_print_option("-U", scratch_superuser(member));
+	copy_print_option("-d", strpbrk(database, "=:") != NULL ? copy_conninfo(database, conninfo)
+															: database);
+	putchar('\n');
+}
+
+static void
+print_restore(const Ctl *ctl, const Copy *copy, const char *database, const char *table)
+{
+	copy_print_command(ctl, "restore");
+	printf(" %s", copy->name);
+	copy_print_option("-d", database);
+	copy_print_option("-t", table);
+	putchar('\n');
+}
+
+/* What follows the creation of the only copy, or of the coordinator's. */
+typedef struct Sequel
+{
+	Ctl *ctl;
+	const char *name;
+	const json_t *plan;
+	Settings member;
+	json_t *workers;				  /* owned; their numbers */
+	char failed[COPY_GROUP_NAME_MAX]; /* the copy that could not be created */
+} Sequel;
+
+typedef bool (*SequelStep)(Sequel *sequel, Copy *copy, Error *error);
+
+static bool
+print_result(Sequel *sequel, Copy *copy, Error *error)
+{
+	const Ctl *ctl = sequel->ctl;
+	const char *database =
+		ctl->values[OPTION_DATABASE] != NULL ? ctl->values[OPTION_DATABASE] : "DATABASE";
+
+	(void) error;
+	printf("Success: copy \"%s\" is running\n", copy->name);
+	if (text_of(sequel->plan, "last_commit")[0] != '\0')
+		printf("Its last transaction ended at %s.\n", text_of(sequel->plan, "last_commit"));
+	if (ctl->is_citus)
+		printf("It runs without Citus, so a distributed table does not show its rows. They are in "
+			   "the shards\nof the copies \"%s.GROUP\"; \"copy restore --as\" collects them.\n",
+			   copy->name);
+	puts("To connect:");
+	print_psql(copy, &sequel->member, database);
+	puts("To bring back a dropped table (for a truncated one, add --data-only):");
+	print_restore(ctl, copy, database, "TABLE");
+	if (!ctl->is_citus)
+	{
+		puts("To bring back a dropped database (for a schema, add --schema):");
+		print_restore(ctl, copy, database, "");
+	}
+	puts("To remove the copy:");
+	copy_print_command(ctl, "remove");
+	printf(" %s\n", copy->name);
+	return true;
+}
+
+static bool
+find_workers(Sequel *sequel, Copy *copy, Error *error)
+{
+	return copy_find_workers(copy, &sequel->member, sequel->workers, error);
+}
+
+static bool
+join_groups(Sequel *sequel, Copy *copy, Error *error)
+{
+	return copy_join_groups(copy, &sequel->member, sequel->workers, error);
+}
+
+/* The other copies are of no use.  The coordinator's remains as failed, for "copy remove". */
+static bool
+give_up(Sequel *sequel, Copy *copy, Error *error)
+{
+	pid_t postmaster = copy_postmaster(copy);
+	Error cause;
+
+	error_set(&cause, "not all groups could be copied");
+	if (copy_lock(copy, postmaster != 0 && kill(postmaster, SIGQUIT) == 0))
+		copy_fail(copy, &cause);
+	return copy_remove_workers(&sequel->member, sequel->name, sequel->failed, error);
+}
+
+/* Prints its errors. */
+static bool
+run_step(Sequel *sequel, SequelStep step)
+{
+	char parent[PATH_MAX];
+	Error error;
+	Copy copy;
+	bool ok;
+
+	error_clear(&error);
+	if (!data_owner_enter(&sequel->member, &error))
+		return ctl_report(&error);
+	ok = copy_open(&copy, copy_parent(&sequel->member, parent), sequel->name, &error) &&
+		 step(sequel, &copy, &error);
+	copy_close(&copy);
+	data_owner_leave();
+	return ok || ctl_report(&error);
+}
+
+/* "wanted" is the plan before the coordinator's copy has added to it. */
+static bool
+create_workers(Sequel *sequel, const json_t *wanted)
+{
+	bool ok = run_step(sequel, find_workers);
+
+	for (size_t i = 0; ok && i < json_array_size(sequel->workers); i++)
+	{
+		json_t *plan = json_deep_copy(wanted);
+		char name[COPY_GROUP_NAME_MAX];
+
+		sequel->ctl->group = (int) json_integer_value(json_array_get(sequel->workers, i));
+		printf("Group %d:\n", sequel->ctl->group);
+		ok = create_one(sequel->ctl, copy_group_name(sequel->name, sequel->ctl->group, name), plan);
+		if (!ok)
+			memcpy(sequel->failed, name, sizeof(name));
+		json_decref(plan);
+	}
+	if (ok && run_step(sequel, join_groups))
+		return true;
+	(void) run_step(sequel, give_up);
+	return false;
+}
+
+/* Create and start the copy for a plan with a valid "request".  Blocks.  Prints the outcome. */
+bool
+copy_create(Ctl *ctl, const char *name, json_t *plan)
+{
+	Sequel sequel = { .ctl = ctl, .name = name, .plan = plan, .workers = json_array() };
+	json_t *wanted = json_deep_copy(plan);
+	json_t *dynamic = json_pack("{}");
+	bool ok = backup_load_settings(ctl, dynamic, &sequel.member);
+
+	if (ok)
+	{
+		if (ctl->is_citus)
+			printf("Group %d:\n", CITUS_COORDINATOR);
+		ok = create_one(ctl, name, plan) && (!ctl->is_citus || create_workers(&sequel, wanted)) &&
+			 run_step(&sequel, print_result);
+		settings_free(&sequel.member);
+	}
+	json_decref(dynamic);
+	json_decref(wanted);
+	json_decref(sequel.workers);
 	return ok;
 }

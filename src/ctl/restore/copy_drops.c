@@ -9,12 +9,10 @@
  */
 #include "ctl/restore/copy.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/clock.h"
-#include "base/remove_tree.h"
 #include "cluster/fields.h"
 #include "cluster/text.h"
 #include "ctl/backup/backup.h"
@@ -28,6 +26,7 @@
 #define PROGRESS_MS		 5000
 
 /* The columns of a row.  Until name_rows(), the first two have an OID and the locked relations. */
+#define COLUMN_TIME		0
 #define COLUMN_DATABASE 1
 #define COLUMN_TABLES	3
 #define COLUMN_LSN		4
@@ -46,6 +45,8 @@ static const char tables_sql[] =
 
 typedef struct Listing
 {
+	const Ctl *ctl;
+	const ClusterView *view;
 	Settings source; /* the member's, with a directory of its own for pgBackRest */
 	Recovery recovery;
 	ArchiveReader reader;
@@ -266,6 +267,19 @@ name_rows(const Listing *listing)
 	return last;
 }
 
+/* A worker whose clock is behind has committed its part "before" the coordinator. */
+static void
+print_citus_target(const json_t *row)
+{
+	char time[48];
+	When when;
+
+	if (!when_parse(json_string_value(json_array_get(row, COLUMN_TIME)), 0, &when))
+		return;
+	when_to_text(&(When){ .wall_us = when.wall_us - 1000000 }, time);
+	copy_print_option("--time", time);
+}
+
 static void
 print_list(const Ctl *ctl, const Listing *listing, const char *database)
 {
@@ -288,26 +302,33 @@ print_list(const Ctl *ctl, const Listing *listing, const char *database)
 	puts("To look further back, add an option such as --since '1 day ago'.");
 	if (last == NULL)
 		return;
-	puts("To open a copy of the state just before the last row, or with its LSN before another:");
+	puts(ctl->is_citus
+			 ? "To open a copy of the state one second before the last row, as clocks differ:"
+			 : "To open a copy of the state just before the last row, or with its LSN before "
+			   "another:");
 	copy_print_command(ctl, "create");
 	copy_print_option("--database", database != NULL ? database : "");
-	copy_print_option("--lsn", json_string_value(json_array_get(last, COLUMN_LSN)));
+	if (ctl->is_citus)
+		print_citus_target(last);
+	else
+		copy_print_option("--lsn", json_string_value(json_array_get(last, COLUMN_LSN)));
 	copy_print_option("--repository",
 					  ctl->values[OPTION_REPOSITORY] != NULL ? ctl->values[OPTION_REPOSITORY] : "");
 	putchar('\n');
 }
 
+/* BackupProbe for a Listing.  The member's pgbackrest.conf may name another repository. */
 static bool
-search(const Ctl *ctl, Listing *listing, const ClusterView *view, Error *error)
+search(const Settings *source, void *context, Error *error)
 {
-	const Settings *source = &listing->source;
+	Listing *listing = context;
 	json_t *plan = listing->recovery.plan;
 	ArchiveReader *reader = &listing->reader;
 	ControlFile control;
 	json_t *database;
 	Lsn end;
 
-	if (!restore_plan(plan, source, view, error) ||
+	if (!restore_plan(plan, source, listing->view, error) ||
 		!restore_plan_revise(plan, source, false, &reader->history, error))
 		return error_wrap(error, "cannot read \"%s\"", backup_repository(source));
 	if (!restore_is_same_system(source->data_dir, plan) ||
@@ -334,35 +355,13 @@ search(const Ctl *ctl, Listing *listing, const ClusterView *view, Error *error)
 	if (listing->last_us == 0)
 		return error_set(error, "could not read any commit from the archived WAL");
 	database = name_rows(listing);
-	print_list(ctl, listing, json_string_value(database));
+	print_list(listing->ctl, listing, json_string_value(database));
 	json_decref(database);
 	return true;
 }
 
-/* The member's pgbackrest.conf is in use, and may name another repository. */
 static bool
-search_as_owner(const Ctl *ctl, Listing *listing, const ClusterView *view, Error *error)
-{
-	Settings *source = &listing->source;
-	char directory[SETTINGS_PATH_MAX - 8];
-	Error cleanup;
-	bool ok;
-
-	errno = ENAMETOOLONG;
-	if (snprintf(directory, sizeof(directory), "%s.XXXXXX", source->pgpass) >=
-			(int) sizeof(directory) ||
-		mkdtemp(directory) == NULL)
-		return error_set(error, "could not create a directory next to \"%s\": %s", source->pgpass,
-						 strerror(errno));
-	snprintf(source->pgpass, sizeof(source->pgpass), "%s/pgpass", directory);
-	ok = search(ctl, listing, view, error);
-	if (!remove_tree(directory, &cleanup))
-		ctl_warn("%s", cleanup.message);
-	return ok;
-}
-
-static bool
-list(const Ctl *ctl, const CtlGroup *group, Listing *listing)
+list(const CtlGroup *group, Listing *listing)
 {
 	Error error;
 	bool ok;
@@ -375,7 +374,7 @@ list(const Ctl *ctl, const CtlGroup *group, Listing *listing)
 	}
 	if (!data_owner_enter(&listing->source, &error))
 		return ctl_report(&error);
-	ok = search_as_owner(ctl, listing, &group->view, &error);
+	ok = backup_with_private_config(&listing->source, search, listing, &error);
 	data_owner_leave();
 	return ok || ctl_report(&error);
 }
@@ -390,6 +389,8 @@ copy_drops(Ctl *ctl, int64_t since_us)
 
 	if (cluster == NULL)
 		return false;
+	listing.ctl = ctl;
+	listing.view = &cluster->groups[0].view;
 	listing.rows = json_array();
 	listing.recovery = (Recovery){ .plan = json_pack("{s:{s:s}}", "request", "kind", "latest"),
 								   .progress = show_progress,
@@ -397,7 +398,7 @@ copy_drops(Ctl *ctl, int64_t since_us)
 	listing.reader = (ArchiveReader){ .recovery = &listing.recovery, .source = &listing.source };
 	ok = backup_load_settings(ctl, cluster->groups[0].config, &listing.source) &&
 		 restore_choose_source(ctl, cluster, &listing.source, listing.recovery.plan) &&
-		 list(ctl, &cluster->groups[0], &listing);
+		 list(&cluster->groups[0], &listing);
 	PQfinish(listing.primary);
 	wal_drops_free(&listing.drops);
 	free(listing.reader.scan.buffer);

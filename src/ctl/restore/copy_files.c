@@ -9,6 +9,7 @@
  */
 #include "ctl/restore/copy.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
@@ -28,6 +29,17 @@
 
 #define OUTSIDE_PREFIX "patroni-copy-"
 #define STOP_MS		   60000
+
+/* The directory of this member's copies, also if the settings are for another Citus group. */
+const char *
+copy_parent(const Settings *member, char parent[PATH_MAX])
+{
+	const json_t *group = json_object_get(json_object_get(member->document, "citus"), "group");
+	Settings own = *member;
+
+	own.citus.group = own.citus.is_enabled ? (int) json_integer_value(group) : own.citus.group;
+	return backup_path(&own, BACKUP_COPIES, parent);
+}
 
 /* Read the copy, whose directory must exist.  Call copy_close() in any case.  False: see "error". */
 bool
@@ -188,6 +200,47 @@ copy_remove_files(const Copy *copy, Error *error)
 	return remove_tree(target, error) &&
 		   (unlink(copy->files) == 0 ||
 			error_set(error, "could not remove link \"%s\": %s", copy->files, strerror(errno)));
+}
+
+/* Stop and delete one copy.  Its agent exits with the server, and so releases the lock. */
+bool
+copy_remove(const Settings *member, const char *name, Error *error)
+{
+	char parent[PATH_MAX];
+	Copy copy;
+	bool ok = copy_open(&copy, copy_parent(member, parent), name, error) &&
+			  copy_is_unused(&copy, member, error);
+	pid_t postmaster = ok ? copy_postmaster(&copy) : 0;
+
+	if (ok && !copy_lock(&copy, postmaster != 0 && kill(postmaster, SIGQUIT) == 0))
+	{
+		ok = error_set(error, "copy \"%s\" is being created or removed", name);
+		error_hint(error, "Wait for the other \"patroni_ctl copy\", or interrupt it.");
+	}
+	ok = ok && copy_remove_files(&copy, error) && remove_tree(copy.directory, error);
+	copy_close(&copy);
+	return ok;
+}
+
+/* Likewise the copies of Citus workers that belong to it, except "kept".  False: see "error". */
+bool
+copy_remove_workers(const Settings *member, const char *name, const char *kept, Error *error)
+{
+	char parent[PATH_MAX];
+	DIR *directory = opendir(copy_parent(member, parent));
+	const struct dirent *entry;
+	bool ok = true;
+
+	while (ok && directory != NULL && (entry = readdir(directory)) != NULL)
+	{
+		const char *rest = text_after(entry->d_name, name);
+
+		if (rest != NULL && rest[0] == '.' && strcmp(entry->d_name, kept) != 0)
+			ok = copy_remove(member, entry->d_name, error);
+	}
+	if (directory != NULL)
+		closedir(directory);
+	return ok;
 }
 
 /* Free the space of a copy that has failed, and keep the cause.  Prints its own errors. */

@@ -121,12 +121,45 @@ transfer_wanted(const Ctl *ctl, const Transfer *transfer, Error *error)
 			   : is_database ? transfer->database
 							 : transfer->schema);
 	fflush(stdout);
+	if (transfer->groups != NULL && !is_renamed)
+		transfer_citus_sequences(transfer);
 	transfer_report_empty(transfer);
 	if (!is_rows && !is_database && !is_renamed)
 		transfer_report_missing(transfer);
 	printf("Run ANALYZE on what was restored. To remove the copy: patroni_ctl copy remove %s\n",
 		   transfer->copy->name);
 	return true;
+}
+
+/* In a copy of a Citus cluster: set transfer->groups if the database has the extension. */
+static bool
+open_groups(Transfer *transfer, const Settings *settings, bool is_part, CopyGroups *groups,
+			Error *error)
+{
+	const Copy *copy = transfer->copy;
+	json_t *workers = json_loads(text_of(copy->note, "workers"), 0, NULL);
+	bool ok = false;
+
+	if (workers == NULL)
+	{
+		error_set(error, "copy \"%s\" does not have all groups", copy->name);
+		error_hint(error, "Unless it is being created, remove it and create it again.");
+	}
+	else if (!copy_has_citus(transfer->from))
+		ok = true;
+	else if (!is_part)
+	{
+		error_set(error, "cannot restore a whole database that has Citus");
+		error_hint(error, "Have it created again by listing it in citus.databases, then restore "
+						  "each of its schemas with --schema.");
+	}
+	else
+	{
+		transfer->groups = groups;
+		ok = copy_groups_open(groups, copy, workers, settings, transfer->database, "UTF8", error);
+	}
+	json_decref(workers);
+	return ok;
 }
 
 static bool
@@ -145,6 +178,7 @@ restore_from(const Ctl *ctl, const Settings *settings, const Copy *copy, PGconn 
 						  .new_name = option(ctl, OPTION_NEW_NAME),
 						  .is_forced = ctl->flags[OPTION_FORCE] };
 	bool is_part = ctl->n_pairs > 0 || transfer.schema[0] != '\0';
+	CopyGroups groups = { 0 };
 	PGresult *found = NULL;
 	bool ok;
 
@@ -157,6 +191,7 @@ restore_from(const Ctl *ctl, const Settings *settings, const Copy *copy, PGconn 
 	}
 	ok = (transfer.from = scratch_connect(&server, settings, transfer.database, "UTF8", error)) !=
 			 NULL &&
+		 (!ctl->is_citus || open_groups(&transfer, settings, is_part, &groups, error)) &&
 		 find_tables(ctl, &transfer, &found, error) &&
 		 (transfer.to =
 			  is_part ? session_open_database(primary, transfer.database, error) : primary) != NULL;
@@ -164,6 +199,7 @@ restore_from(const Ctl *ctl, const Settings *settings, const Copy *copy, PGconn 
 		choose_programs(&transfer, server.pid, &programs);
 	ok = ok && transfer_wanted(ctl, &transfer, error);
 	PQclear(found);
+	copy_groups_close(&groups);
 	PQfinish(transfer.from);
 	if (is_part)
 		PQfinish(transfer.to);
@@ -181,7 +217,7 @@ restore_as_owner(const Ctl *ctl, const Settings *settings, const char *name, PGc
 	if (!data_owner_enter(settings, error))
 		return false;
 	session_clear_environment();
-	ok = copy_open(&copy, backup_path(settings, COPY_DIRECTORY, parent), name, error) &&
+	ok = copy_open(&copy, copy_parent(settings, parent), name, error) &&
 		 restore_from(ctl, settings, &copy, primary, error);
 	copy_close(&copy);
 	data_owner_leave();

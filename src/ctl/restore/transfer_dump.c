@@ -30,9 +30,6 @@
 #define TABLE_ATTACH "; 0 0 TABLE ATTACH "
 #define INDEX_ATTACH "; 0 0 INDEX ATTACH "
 
-/* In double quotes, no character of a pattern is special. */
-#define PATTERN(name) "'\"' || replace(" name ", '\"', '\"\"') || '\"'"
-
 /* clang-format off */
 /*
  * Options of pg_dump for the tables $1, or the schema $2 and, if $3 is empty, its extensions.  It
@@ -40,10 +37,10 @@
  */
 static const char selection_sql[] = TRANSFER_TREE
 	"SELECT word, set_config('client_encoding', getdatabaseencoding(), true) FROM ("
-	"SELECT '--table=' || " PATTERN("nspname") " || '.' || " PATTERN("relname")
+	"SELECT '--table=' || " TRANSFER_PATTERN("nspname") " || '.' || " TRANSFER_PATTERN("relname")
 	" FROM tree JOIN pg_class USING (oid) JOIN pg_namespace n ON n.oid = relnamespace "
-	"UNION ALL SELECT '--schema=' || " PATTERN("$2::text") " WHERE $2 <> '' "
-	"UNION ALL SELECT '--extension=' || " PATTERN("extname") " FROM pg_extension "
+	"UNION ALL SELECT '--schema=' || " TRANSFER_PATTERN("$2::text") " WHERE $2 <> '' "
+	"UNION ALL SELECT '--extension=' || " TRANSFER_PATTERN("extname") " FROM pg_extension "
 	"JOIN pg_namespace n ON n.oid = extnamespace WHERE nspname = $2 AND $3 = '') s(word)";
 /* clang-format on */
 
@@ -113,7 +110,9 @@ run_dump(const Transfer *transfer, int fd, Error *error)
 								  encoding };
 	const size_t n_first = sizeof(first) / sizeof(first[0]);
 	const char **words;
+	PGresult *exclusions = NULL;
 	PGresult *selection;
+	size_t count = n_first;
 	bool ok;
 
 	snprintf(encoding, sizeof(encoding), "%s",
@@ -121,16 +120,23 @@ run_dump(const Transfer *transfer, int fd, Error *error)
 	selection = transfer_query(
 		transfer->from, selection_sql,
 		TRANSFER_PARAMETERS(transfer->tables, transfer->schema, transfer->new_name), error);
-	if (selection == NULL)
+	if (selection == NULL || (transfer->groups != NULL &&
+							  (exclusions = transfer_citus_exclusions(transfer, error)) == NULL))
+	{
+		PQclear(selection);
 		return false;
-	words = calloc(n_first + (size_t) PQntuples(selection) + 1, sizeof(*words));
+	}
+	words = calloc(n_first + (size_t) (PQntuples(selection) + PQntuples(exclusions)) + 1,
+				   sizeof(*words));
 	if (words == NULL)
 		ok = error_set(error, "out of memory");
 	else
 	{
 		memcpy(words, first, sizeof(first));
 		for (int i = 0; i < PQntuples(selection); i++)
-			words[n_first + (size_t) i] = PQgetvalue(selection, i, 0);
+			words[count++] = PQgetvalue(selection, i, 0);
+		for (int i = 0; i < PQntuples(exclusions); i++)
+			words[count++] = PQgetvalue(exclusions, i, 0);
 		ok = program_run(&(Program){ .words = words,
 									 .output_fd = fd,
 									 .directory = "/",
@@ -140,6 +146,7 @@ run_dump(const Transfer *transfer, int fd, Error *error)
 						 error) == 0;
 	}
 	free(words);
+	PQclear(exclusions);
 	PQclear(selection);
 	return ok;
 }
@@ -160,8 +167,9 @@ transfer_dump(const Transfer *transfer, Error *error)
 	printf("Dumping from copy \"%s\".\n", transfer->copy->name);
 	if (run_dump(transfer, fd, error))
 	{
-		printf("Loading %.1f MB of compressed data into the primary.\n",
-			   (double) lseek(fd, 0, SEEK_END) / (1 << 20));
+		printf("Loading %.1f MB of compressed data%s into the primary.\n",
+			   (double) lseek(fd, 0, SEEK_END) / (1 << 20),
+			   transfer->groups != NULL ? " and the rows of the shards" : "");
 		return fd;
 	}
 	close(fd);
@@ -208,6 +216,36 @@ attach_last(const char *entry)
 	return text_after(entry, INDEX_ATTACH) != NULL	 ? PASS_NEVER
 		   : text_after(entry, TABLE_ATTACH) != NULL ? PASS_LAST
 													 : PASS_FIRST;
+}
+
+/*
+ * With Citus, a table is created as a local one with its indexes, then distributed and loaded.  These
+ * entries would prevent that, or need the rows.
+ */
+static Pass
+after_shards(const char *entry)
+{
+	const char *type = entry + strspn(entry, "; 0123456789");
+	bool is_comment = text_after(type, "COMMENT ") != NULL;
+
+	return text_after(type, "FK CONSTRAINT ") != NULL || text_after(type, "TRIGGER ") != NULL ||
+				   text_after(type, "MATERIALIZED VIEW DATA ") != NULL ||
+				   (is_comment &&
+					(strstr(type, " CONSTRAINT ") != NULL || strstr(type, " TRIGGER ") != NULL))
+			   ? PASS_FIRST
+			   : PASS_NEVER;
+}
+
+static Pass
+before_shards(const char *entry)
+{
+	return after_shards(entry) == PASS_NEVER ? PASS_FIRST : PASS_NEVER;
+}
+
+static Pass
+before_shards_attach_last(const char *entry)
+{
+	return after_shards(entry) == PASS_NEVER ? attach_last(entry) : PASS_NEVER;
 }
 
 /* The entries of pg_cron that are in no schema.  They have two OIDs before their type. */
@@ -293,6 +331,28 @@ transfer_load_database(const Transfer *transfer, int dump_fd, const char *databa
 						 error);
 }
 
+static bool
+write_citus_script(const Transfer *transfer, int dump_fd, int output_fd, ChoosePass first,
+				   Error *error)
+{
+	int fd = fcntl(output_fd, F_DUPFD_CLOEXEC, 0);
+	FILE *script = fd >= 0 ? fdopen(fd, "w") : NULL;
+	bool ok;
+
+	if (script == NULL)
+	{
+		if (fd >= 0)
+			close(fd);
+		return error_set(error, "could not write to psql: %s", strerror(errno));
+	}
+	ok = dprintf(output_fd, TRANSFER_CITUS_SETTINGS "\n") > 0 &&
+		 run_with_list(transfer, dump_fd, output_fd, "--file=-", NULL, first, error) &&
+		 transfer_citus_script(transfer, script, error);
+	if (fclose(script) != 0 && ok)
+		ok = error_set(error, "could not write to psql: %s", strerror(errno));
+	return ok && run_with_list(transfer, dump_fd, output_fd, "--file=-", NULL, after_shards, error);
+}
+
 /* Write the dump as SQL. */
 static bool
 write_script(const Transfer *transfer, int dump_fd, int output_fd, Error *error)
@@ -300,6 +360,9 @@ write_script(const Transfer *transfer, int dump_fd, int output_fd, Error *error)
 	int count = count_rows(transfer, single_partition_sql,
 						   TRANSFER_PARAMETERS(transfer->tables, transfer->schema), error);
 
+	if (count >= 0 && transfer->groups != NULL)
+		return write_citus_script(transfer, dump_fd, output_fd,
+								  count > 0 ? before_shards_attach_last : before_shards, error);
 	if (count <= 0)
 		return count == 0 && run_restore(transfer, dump_fd, output_fd, "--file=-", NULL, error);
 	return run_with_list(transfer, dump_fd, output_fd, "--file=-", NULL, attach_last, error);

@@ -11,7 +11,8 @@
 
 /*
  * What DROP CASCADE of the tables $1 or the schema $2 would remove, except for parts of other
- * objects, and for a foreign key its statement.  A view depends on a table through its rule.
+ * objects and what matches $3, and for a foreign key its statement.  A view depends on a table
+ * through its rule.
  */
 static const char dependents_sql[] =
 	"WITH RECURSIVE found(class, object, part) AS ("
@@ -28,7 +29,7 @@ static const char dependents_sql[] =
 	"FROM found, pg_identify_object(class, object, part) "
 	"WHERE schema IS DISTINCT FROM 'pg_toast' AND identity IS NOT NULL AND NOT EXISTS (SELECT FROM "
 	"pg_depend WHERE classid = class AND objid = object AND objsubid = part AND "
-	"deptype IN ('i', 'P', 'e')) ORDER BY 1";
+	"deptype IN ('i', 'P', 'e')) AND ($3::text = '' OR identity !~ $3) ORDER BY 1";
 
 static const char empty_sql[] = TRANSFER_TREE
 	"SELECT format('the rows of %s are not restored: an unlogged table is empty in a backup', "
@@ -60,8 +61,11 @@ transfer_report_empty(const Transfer *transfer)
 void
 transfer_report_missing(const Transfer *transfer)
 {
-	const char *const *parameters = TRANSFER_PARAMETERS(transfer->tables, transfer->schema);
 	Error error;
+	PGresult *internals =
+		transfer->groups != NULL ? transfer_citus_internals(transfer, &error) : NULL;
+	const char *const *parameters = TRANSFER_PARAMETERS(
+		transfer->tables, transfer->schema, internals != NULL ? PQgetvalue(internals, 0, 0) : "");
 	PGresult *before = transfer_query(transfer->from, dependents_sql, parameters, &error);
 	PGresult *now =
 		before != NULL ? transfer_query(transfer->to, dependents_sql, parameters, &error) : NULL;
@@ -85,4 +89,5 @@ transfer_report_missing(const Transfer *transfer)
 	json_decref(present);
 	PQclear(now);
 	PQclear(before);
+	PQclear(internals);
 }

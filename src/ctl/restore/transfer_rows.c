@@ -13,13 +13,6 @@
 
 #include "postgres/session.h"
 
-/* As in pg_dump, so that the text of a value means the same on both servers. */
-#define FORMATS \
-	"SET datestyle = ISO; SET intervalstyle = postgres; SET extra_float_digits = 3; " \
-	"SET lc_monetary = 'C'; SET xmloption = content; SET array_nulls = on; SET row_security = off"
-
-#define ENCODING "' (ENCODING ' || quote_literal(getdatabaseencoding()) || ')'"
-
 /* The columns of the two queries that list the tables to load. */
 enum
 {
@@ -38,7 +31,7 @@ static const char existing_steps_sql[] = TRANSFER_TREE
 	"confrelid "
 	"FROM refers r JOIN pg_constraint ON conrelid = other AND contype = 'f') "
 	"SELECT oid::regclass, ARRAY(SELECT oid UNION SELECT relid FROM pg_partition_tree(oid)), list, "
-	"concat('COPY ', oid::regclass, ' (' || list || ')', ' FROM STDIN', " ENCODING ") "
+	"concat('COPY ', oid::regclass, ' (' || list || ')', ' FROM STDIN', " TRANSFER_ENCODING ") "
 	"FROM top, LATERAL (SELECT string_agg(quote_ident(attname), ', ' ORDER BY attnum) AS list "
 	"FROM pg_attribute WHERE attrelid = oid AND attnum > 0 AND NOT attisdropped AND "
 	"attgenerated = '') a ORDER BY (SELECT count(*) FROM refers r WHERE r.oid = top.oid), oid";
@@ -46,7 +39,8 @@ static const char existing_steps_sql[] = TRANSFER_TREE
 static const char new_step_sql[] = TRANSFER_TREE
 	"SELECT name, ARRAY(TABLE tree), list, format('CREATE TABLE %s (%s); "
 	"ALTER TABLE %1$s OWNER TO %3$s; COPY %1$s FROM STDIN', name, types, relowner::regrole) || "
-	"" ENCODING " FROM pg_class c, format('%s.%I', relnamespace::regnamespace, $2::text) name, "
+	"" TRANSFER_ENCODING
+	" FROM pg_class c, format('%s.%I', relnamespace::regnamespace, $2::text) name, "
 	"LATERAL (SELECT string_agg(quote_ident(attname), ', ' ORDER BY attnum) AS list, "
 	"string_agg(concat(quote_ident(attname), ' ', format_type(atttypid, atttypmod), "
 	"' COLLATE ' || nullif(attcollation, 0)::regcollation), ', ' ORDER BY attnum) AS types "
@@ -54,9 +48,10 @@ static const char new_step_sql[] = TRANSFER_TREE
 	"WHERE c.oid = to_regclass(($1::text[])[1])";
 
 /* A foreign partition still has its rows. */
-static const char sources_sql[] =
-	"SELECT format('COPY (SELECT %s FROM ONLY %s) TO STDOUT', $2::text, oid::regclass) || " ENCODING
-	" FROM pg_class WHERE oid = ANY ($1::oid[]) AND relkind IN ('r', 'm') ORDER BY oid";
+#define SOURCES_SQL(has_shards) \
+	"SELECT format('COPY (SELECT %s FROM ONLY %s) TO STDOUT', $2::text, oid::regclass) " \
+	"|| " TRANSFER_ENCODING ", oid, " has_shards \
+	" FROM pg_class WHERE oid = ANY ($1::oid[]) AND relkind IN ('r', 'm') ORDER BY oid"
 
 static const char no_table_sql[] =
 	"SELECT format('%s is not a table', oid::regclass), 'Omit --data-only and --as.' FROM pg_class "
@@ -83,10 +78,7 @@ static const char triggers_sql[] = TRANSFER_TREE
 /* The sequences that the tables own or use in a default, with their values. */
 static const char sequences_sql[] = TRANSFER_TREE
 	"SELECT seqrelid::regclass, value FROM pg_sequence, pg_sequence_last_value(seqrelid) value "
-	"WHERE value IS NOT NULL AND seqrelid IN (SELECT objid FROM pg_depend WHERE classid = "
-	"'pg_class'::regclass AND refclassid = classid AND refobjid IN (TABLE tree) UNION "
-	"SELECT refobjid FROM pg_depend JOIN pg_attrdef a ON classid = a.tableoid AND objid = a.oid "
-	"WHERE adrelid IN (TABLE tree))";
+	"WHERE value IS NOT NULL AND seqrelid IN (" TRANSFER_SEQUENCES ")";
 
 /*
  * A query that returns statements if the sequence $1 could return $2 again.  ALTER SEQUENCE blocks
@@ -140,55 +132,84 @@ advance_sequences(const Transfer *transfer, Error *error)
 {
 	PGresult *sequences =
 		transfer_query(transfer->from, sequences_sql, TRANSFER_PARAMETERS(transfer->tables), error);
-	bool ok = sequences != NULL;
+	bool is_citus = transfer->groups != NULL;
+	/* Citus refuses to alter a distributed sequence on all nodes */
+	bool ok =
+		sequences != NULL &&
+		(!is_citus || transfer_run(transfer->to, "SET citus.enable_ddl_propagation = off", error));
 
 	for (int i = 0; ok && i < PQntuples(sequences); i++)
 		ok = advance_sequence(transfer->to, PQgetvalue(sequences, i, 0),
 							  PQgetvalue(sequences, i, 1), error);
 	PQclear(sequences);
-	return ok;
+	return ok &&
+		   (!is_citus ||
+			transfer_run(transfer->to,
+						 "RESET citus.enable_ddl_propagation; " TRANSFER_CITUS_SETTINGS, error));
 }
 
-/* Pass the output of a COPY TO to the primary's COPY FROM. */
-static bool
-pass_rows(const Transfer *transfer, const char *sql, Error *error)
+/* Run a COPY TO in a copy, and pass its output on.  Blocks.  False: see "error". */
+bool
+transfer_pass_rows(PGconn *from, const char *sql, const RowSink *sink, Error *error)
 {
 	char *row;
 	int length;
 
-	if (!transfer_run(transfer->from, sql, error))
+	if (!transfer_run(from, TRANSFER_FORMATS, error) || !transfer_run(from, sql, error))
 		return false;
-	while ((length = PQgetCopyData(transfer->from, &row, false)) > 0)
+	while ((length = PQgetCopyData(from, &row, false)) > 0)
 	{
-		int status = PQputCopyData(transfer->to, row, length);
+		bool ok = sink->put(sink->context, row, length, error);
 
 		PQfreemem(row);
-		if (status != 1)
-			return session_error(transfer->to, error);
+		if (!ok)
+			return false;
 	}
-	return transfer_run(transfer->from, NULL, error) ||
-		   error_wrap(error, "could not read from the copy");
+	return transfer_run(from, NULL, error) || error_wrap(error, "could not read from the copy");
+}
+
+/* Likewise for these columns of the relations in an SQL array, wherever their rows are. */
+bool
+transfer_read_rows(const Transfer *transfer, const char *oids, const char *columns,
+				   const RowSink *sink, Error *error)
+{
+	PGresult *sources =
+		transfer_query(transfer->from,
+					   transfer->groups != NULL
+						   ? SOURCES_SQL("oid IN (SELECT logicalrelid FROM pg_dist_partition)")
+						   : SOURCES_SQL("false"),
+					   TRANSFER_PARAMETERS(oids, columns), error);
+	bool ok = sources != NULL;
+
+	for (int i = 0; ok && i < PQntuples(sources); i++)
+		ok = PQgetvalue(sources, i, 2)[0] == 't'
+				 ? transfer_citus_rows(transfer, PQgetvalue(sources, i, 1), columns, sink, error)
+				 : transfer_pass_rows(transfer->from, PQgetvalue(sources, i, 0), sink, error);
+	PQclear(sources);
+	return ok;
+}
+
+/* RowSink.put, for the primary's COPY FROM. */
+static bool
+put_on_primary(void *to, const char *row, int length, Error *error)
+{
+	return PQputCopyData(to, row, length) == 1 || session_error(to, error);
 }
 
 static bool
 load_table(const Transfer *transfer, const PGresult *steps, int step, Error *error)
 {
-	PGresult *sources = transfer_query(transfer->from, sources_sql,
-									   TRANSFER_PARAMETERS(PQgetvalue(steps, step, STEP_SOURCES),
-														   PQgetvalue(steps, step, STEP_COLUMNS)),
-									   error);
-	bool ok =
-		sources != NULL && transfer_run(transfer->to, PQgetvalue(steps, step, STEP_BEGIN), error);
+	bool ok = transfer_run(transfer->to, PQgetvalue(steps, step, STEP_BEGIN), error) &&
+			  transfer_read_rows(transfer, PQgetvalue(steps, step, STEP_SOURCES),
+								 PQgetvalue(steps, step, STEP_COLUMNS),
+								 &(RowSink){ put_on_primary, transfer->to }, error);
 	PGresult *end = NULL;
 
-	for (int i = 0; ok && i < PQntuples(sources); i++)
-		ok = pass_rows(transfer, PQgetvalue(sources, i, 0), error);
 	ok = ok && (PQputCopyEnd(transfer->to, NULL) == 1 || session_error(transfer->to, error)) &&
 		 (end = transfer_query(transfer->to, NULL, NULL, error)) != NULL;
 	if (ok)
 		printf("  %s: %s rows\n", PQgetvalue(steps, step, STEP_TABLE), PQcmdTuples(end));
 	PQclear(end);
-	PQclear(sources);
 	return ok;
 }
 
@@ -220,8 +241,8 @@ transfer_rows(const Transfer *transfer, Error *error)
 	bool is_new = transfer->new_name[0] != '\0';
 	PGresult *steps = NULL;
 	PGresult *suspended = NULL;
-	bool ok = transfer_run(transfer->from, FORMATS, error) &&
-			  transfer_run(transfer->to, FORMATS, error) &&
+	bool ok = transfer_run(transfer->from, TRANSFER_FORMATS, error) &&
+			  transfer_run(transfer->to, TRANSFER_FORMATS, error) &&
 			  transfer_refuse_if(transfer->from, no_table_sql,
 								 TRANSFER_PARAMETERS(transfer->tables), error) &&
 			  (is_new || (check_tables(transfer, error) && advance_sequences(transfer, error)));
