@@ -125,9 +125,10 @@ if ($ENV{PATRONI_TEST_LONG})
 	ok($cluster->wait_for('a full backup follows', sub { (labels())[-1] =~ /F$/ }, every_ms => 500), '... and is replaced automatically');
 
 	$full = wait_for_backups($cluster, scalar labels())->{backups}[-1]{label};
+	$incremental = backup();
 	overwrite("$backups/$full/bundle/1", 100);
-	like(ctl($node, qw(backup verify)), qr/^1 .*failed verification: pgBackRest failed/s, 'only a verification finds wrong contents');
-	like(plan_for('--latest'), qr/$full is unusable: it failed verification/, '... and a restore knows its result');
+	like(ctl($node, qw(backup verify)), qr/^1 .*$incremental failed verification: pgBackRest failed/s, 'only a verification finds wrong contents');
+	like(plan_for('--latest'), qr/$full is unusable: it failed verification/, '... and a restore knows its result, also for the backup that has the file');
 	await_reason('backup_unusable');
 	edit(qw(--set backup.options.repo1-retention-full=1));
 	backup();

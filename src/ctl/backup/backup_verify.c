@@ -66,6 +66,8 @@ typedef struct Verification
 	ScratchServer server;
 	Finding finding;
 	bool lacks_later_wal; /* the backup itself has reached consistency */
+	bool is_unrestorable; /* pgBackRest could not restore its files */
+	json_t *earlier;	  /* owned; notes for the backups that it depends on, by label */
 	bool is_scheduled;
 	int printed_percent;
 	Error shortage; /* of space, which has canceled the restore; no message = none */
@@ -249,10 +251,12 @@ restore_files(Verification *run, Error *error)
 	printf("Restoring backup %s into %s.\n", text_of(run->backup, "label"), run->scratch);
 	if (!pgbackrest_attempt(&run->settings, words, &watch, NULL, &status, error) ||
 		!control_file_load(run->settings.data_dir, &control, error))
-		return found(run, !WIFEXITED(status) || WEXITSTATUS(status) == PGBACKREST_EXIT_TERMINATED ||
-								  strstr(error->message, strerror(EACCES)) != NULL
-							  ? FINDING_NONE
-							  : FINDING_UNREADABLE);
+	{
+		run->is_unrestorable = WIFEXITED(status) &&
+							   WEXITSTATUS(status) != PGBACKREST_EXIT_TERMINATED &&
+							   strstr(error->message, strerror(EACCES)) == NULL;
+		return found(run, run->is_unrestorable ? FINDING_UNREADABLE : FINDING_NONE);
+	}
 	return scratch_configure(&(ScratchRecovery){ .source = &run->settings,
 												 .settings = "fsync = off\n" VERIFY_LOG_SETTINGS },
 							 error);
@@ -413,6 +417,45 @@ is_damaged(const Verification *run, Error *error)
 	return run->finding == FINDING_SUSPECT && log.has_recovery;
 }
 
+static const json_t *
+prior_of(const Verification *run)
+{
+	const json_t *backup;
+	size_t i;
+
+	json_array_foreach(json_object_get(run->info, "backup"), i, backup)
+	{
+		if (strcmp(text_of(backup, "label"), text_of(run->backup, "prior")) == 0)
+			return backup;
+	}
+	return NULL;
+}
+
+/* The damaged file may be in a backup that this one depends on, which a restore would choose next. */
+static void
+examine_earlier(const Verification *run)
+{
+	Verification link = *run;
+	char tablespaces[PATH_MAX];
+	Error error;
+
+	snprintf(tablespaces, sizeof(tablespaces), "%s/tablespaces", run->scratch);
+	while (link.is_unrestorable && (link.backup = prior_of(&link)) != NULL)
+	{
+		const char *label = text_of(link.backup, "label");
+
+		link.is_unrestorable = false;
+		link.printed_percent = 0;
+		if (!remove_tree(link.settings.data_dir, &error) || !remove_tree(tablespaces, &error) ||
+			restore_files(&link, &error) || !link.is_unrestorable || !is_damaged(&link, &error))
+			return;
+		ctl_warn("backup %s is damaged too: %s", label, error.message);
+		json_object_set_new(run->earlier, label,
+							json_pack("{s:n, s:o, s:b}", "verified_at", "verify_error",
+									  cluster_json_text(error.message), "lacks_later_wal", false));
+	}
+}
+
 /* Returns the note for the backup, or NULL if it could not be examined.  *error is empty if it is good. */
 static json_t *
 examine(Verification *run, const BackupSession *session, Error *error)
@@ -441,6 +484,7 @@ examine(Verification *run, const BackupSession *session, Error *error)
 			note = json_pack("{s:n, s:o, s:b}", "verified_at", "verify_error",
 							 cluster_json_text(error->message), "lacks_later_wal",
 							 run->lacks_later_wal);
+			examine_earlier(run);
 			error_wrap(error, "backup %s failed verification", text_of(run->backup, "label"));
 			error_detail(error, "The log is %s.", run->log_path);
 			error_hint(error, "Run \"patroni_ctl backup now --full\", and verify again.");
@@ -488,8 +532,9 @@ record_result(const Verification *run, BackupSession *session, json_t *note)
 			(run->is_scheduled && strcmp(name, run->settings.name) == 0))
 			json_object_set_new(attempts, name, json_null());
 	}
-	return backup_patch(session, json_pack("{s:{s:o}, s:o, s:{s:I, s:s, s:b}}", "notes", label,
-										   note, "verifiers", attempts, "verification", "at",
+	json_object_set_new(run->earlier, label, note);
+	return backup_patch(session, json_pack("{s:O, s:o, s:{s:I, s:s, s:b}}", "notes", run->earlier,
+										   "verifiers", attempts, "verification", "at",
 										   (json_int_t) session->facts.now, "label", label,
 										   "is_damaged", is_bad));
 }
@@ -560,7 +605,9 @@ run_verification(BackupSession *session, bool (*work)(Verification *, BackupSess
 
 	if (!backup_load_settings(session->ctl, session->config, &run.settings))
 		return false;
+	run.earlier = json_pack("{}");
 	ok = work(&run, session);
+	json_decref(run.earlier);
 	if (run.log_fd >= 0)
 		close(run.log_fd);
 	json_decref(run.info);
