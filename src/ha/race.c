@@ -71,14 +71,19 @@ is_worth_waiting(const HaNode *node, const char *name)
  * Has the last leader reported that its server has crashed, so that its WAL streams are about to
  * end?  Those of a lost host last until wal_receiver_timeout, but bring no more WAL.  After a clean
  * shutdown the lock is released when a candidate has all WAL.
+ *
+ * A busy host may not respond in time.  But a leader that has published its final position is not
+ * lost, and without a request it has probably crashed.
  */
 static bool
 has_leader_crashed(const HaNode *node)
 {
 	const HaPeer *leader = ha_race_answer(node, node->seen.last_leader);
 
-	return leader != NULL && (leader->state == MEMBER_CRASHED || leader->state == MEMBER_STARTING ||
-							  leader->state == MEMBER_START_FAILED);
+	if (leader == NULL || leader->state == MEMBER_STATE_UNKNOWN)
+		return node->view.status.is_final && !node->view.failover.exists;
+	return leader->state == MEMBER_CRASHED || leader->state == MEMBER_STARTING ||
+		   leader->state == MEMBER_START_FAILED;
 }
 
 /*

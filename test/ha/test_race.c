@@ -1276,6 +1276,17 @@ stream_of_crashed_primary_is_awaited(void **state)
 		expect_rule(position > END_OF_WAL ? "better-placed" : "race-for-lease");
 	}
 
+	/* the last leader has released the lock, and does not respond in time */
+	start_follower(HA_HOME_WORKER);
+	set_key("status", "{\"optime\":83886080,\"final\":true}");
+	set_key("leader", NULL);
+	tell_view();
+	answer_from("node3", (Answer){ .position = END_OF_WAL - 1, .is_streaming = true });
+	tick(400);
+	expect_rule("asking");
+	answer_from("node3", (Answer){ .position = END_OF_WAL + 1 });
+	expect_rule("better-placed");
+
 	/* a stream that does not end */
 	start_race_with_stream(crashed, "");
 	for (begun_ms = now; count(HA_ACQUIRE) == 0 && now < begun_ms + 5000;)
