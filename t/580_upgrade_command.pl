@@ -38,7 +38,8 @@ $cluster->wait_until_replayed;
 
 like($up->ctl(qw(upgrade --force --to), $to, '--keep', $leader->{name}), qr/^1 .*not a standby/s, 'the primary cannot be kept');
 like($up->ctl(qw(upgrade back --force)), qr/^1 .*no standby was kept/s, 'there is nothing to go back to');
-for ([ 'citus: {group: 0, database: postgres}', 'a Citus cluster' ], [ 'kubernetes: {labels: {app: demo}}', 'a cluster on Kubernetes' ])
+for ([ qq(citus: {group: 0, database: postgres}\nmultisite: {name: east}), 'a Citus cluster with two sites' ],
+	[ 'kubernetes: {labels: {app: demo}}', 'a cluster on Kubernetes' ])
 {
 	my ($section, $kind) = @$_;
 	my $file = "$cluster->{base}/other.yml";

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "cluster/citus_groups.h"
 #include "cluster/roster.h"
 #include "cluster/text.h"
 #include "command/rolling.h"
@@ -20,16 +21,26 @@
 #define TIMEOUT_MIN_S		 10
 #define QUERY_WAIT_TIMEOUT_S 120 /* PgBouncer's default */
 
+/* The command for one Citus group, or for a cluster without groups. */
 typedef struct Request
 {
-	Ctl *ctl;
+	Ctl *ctl;			/* with Citus, it has no group */
 	const char *action; /* "upgrade", "check", "back" or "finish" */
+	CtlCluster *cluster;
 	const CtlGroup *group;
 	Store *store;
-	json_t *running;  /* the record of an upgrade in progress, or NULL */
+	json_t *record;	  /* of the current or last operation, or NULL */
+	json_t *running;  /* the same if it is an upgrade in progress, or NULL */
 	json_t *upgraded; /* the key of that name, or NULL */
 	json_t *fields;	  /* of the new record */
 } Request;
+
+/* Those of all groups; the first is that of group 0. */
+typedef struct Requests
+{
+	Request *items;
+	int count;
+} Requests;
 
 /* The options whose values are in the record as they were given. */
 static const struct
@@ -67,9 +78,8 @@ is_supported(const Request *request)
 	const json_t *document = request->ctl->document;
 	const char *reason = NULL;
 
-	if (request->ctl->is_citus)
-		reason = "cannot upgrade a Citus cluster: its metadata must be saved and restored on all "
-				 "groups together";
+	if (request->ctl->is_citus && json_object_get(document, "multisite") != NULL)
+		reason = "cannot upgrade a Citus cluster with two sites";
 	else if (json_object_get(document, "kubernetes") != NULL)
 		reason =
 			"cannot upgrade a cluster on Kubernetes: the image of a pod determines its version";
@@ -77,6 +87,51 @@ is_supported(const Request *request)
 			 group_is_standby_cluster(request->group))
 		reason = "cannot upgrade a standby cluster: it must have the version of its source";
 	return reason == NULL || refuse(reason, "See docs/reference/manual-upgrade.md.");
+}
+
+static bool
+is_first(const Request *request)
+{
+	return request->group->number == CITUS_COORDINATOR;
+}
+
+/* The value of --keep that the record was made with; "field" has this group's part of it. */
+static const char *
+kept_members(const json_t *record, const char *field)
+{
+	return text_of(record, json_object_get(record, "keep_list") != NULL ? "keep_list" : field);
+}
+
+/*
+ * The member that --keep names in this group, borrowed; NULL without the option.  With Citus it
+ * is a list with one of each group.  "upgrade" has the candidates, or is NULL for all that run.
+ */
+static bool
+choose_kept(const Request *request, const json_t *upgrade, const char **keep)
+{
+	const char *list = request->ctl->values[OPTION_KEEP];
+	const json_t *members = json_object_get(upgrade != NULL ? upgrade : request->fields, "reports");
+	int count = 0;
+
+	*keep = list;
+	if (list == NULL || !request->ctl->is_citus)
+		return true;
+	for (const char *at = list; *at != '\0'; at += strspn(at, ", "))
+	{
+		char name[CLUSTER_NAME_MAX];
+		void *found;
+
+		snprintf(name, sizeof(name), "%.*s", (int) strcspn(at, ","), at);
+		at += strcspn(at, ",");
+		found = json_object_iter_at((json_t *) members, name);
+		if (found == NULL || (count > 0 && strcmp(*keep, name) == 0))
+			continue;
+		*keep = json_object_iter_key(found);
+		count++;
+	}
+	json_object_set_new(request->fields, "keep_list", json_string(list));
+	return count == 1 ||
+		   refuse("--keep must name one standby of each group", "Separate the names with commas.");
 }
 
 static void
@@ -167,7 +222,7 @@ static bool
 prepare_upgrade(const Request *request)
 {
 	const Ctl *ctl = request->ctl;
-	const char *keep = ctl->values[OPTION_KEEP];
+	const char *keep;
 	long to = strtol(ctl->values[OPTION_TO_VERSION], NULL, 10);
 
 	if (to < 16 || to > 99)
@@ -177,7 +232,7 @@ prepare_upgrade(const Request *request)
 	if (request->upgraded != NULL)
 		return refuse("the last upgrade is not finished", "Run \"patroni_ctl upgrade finish\".");
 	if (!is_cluster_ready(request) || !add_members(request, NULL) ||
-		(keep != NULL && !may_keep(request, keep)))
+		!choose_kept(request, NULL, &keep) || (keep != NULL && !may_keep(request, keep)))
 		return false;
 	add_setting(request, "parameters", "archive_command", ctl->values[OPTION_ARCHIVE_COMMAND]);
 	add_setting(request, "recovery_conf", "restore_command", ctl->values[OPTION_RESTORE_COMMAND]);
@@ -192,7 +247,7 @@ prepare_upgrade(const Request *request)
 								   is_action(request, "check") ? "can be upgraded to" : "runs",
 								   to))) != 0)
 		return ctl_refuse("an option is not valid UTF-8");
-	if (is_action(request, "upgrade"))
+	if (is_action(request, "upgrade") && is_first(request))
 		printf(
 			"Cluster %s will be upgraded to PostgreSQL %ld. Writes stop while pg_upgrade runs.%s\n",
 			ctl->scope, to, keep == NULL ? " Without --keep, the only way back is a backup." : "");
@@ -212,12 +267,15 @@ static bool
 prepare_back(const Request *request)
 {
 	const json_t *upgrade = committed_upgrade(request);
-	const char *keep = request->ctl->values[OPTION_KEEP] != NULL ? request->ctl->values[OPTION_KEEP]
-																 : text_of(upgrade, "keep");
+	const char *keep = NULL;
 	char since[40];
 
 	if (!admit_sites(request, SITE_NEED_NOTHING))
 		return false;
+	if (upgrade != NULL && !choose_kept(request, upgrade, &keep))
+		return false;
+	if (keep == NULL)
+		keep = text_of(upgrade, "keep");
 	if (upgrade == NULL || keep[0] == '\0')
 		return refuse("no standby was kept on the old version",
 					  "Name one that has not been converted with --keep, or restore a backup.");
@@ -254,32 +312,35 @@ prepare_finish(const Request *request)
 	if (!admit_sites(request, SITE_NEED_REPORT) || !is_cluster_ready(request) ||
 		!add_members(request, request->upgraded))
 		return false;
-	puts("The data directories of the version that is not in use will be removed on all members.");
+	if (is_first(request))
+		puts("The data directories of the version that is not in use will be removed on all "
+			 "members.");
 	return json_object_update_new(request->fields,
 								  json_pack("{s:s, s:s}", "phase",
 											has_sites(request) ? "site-finish" : "finish",
 											"success", "the upgrade is finished")) == 0;
 }
 
-/* "back" can replace an upgrade that is stuck after its commit point. */
+/* "back" can replace an upgrade that is stuck after its commit point.  That has this ID. */
 static bool
-replace_running(const Request *request)
+replace_running(const Request *request, const char *id)
 {
 	Agent client = { .store = request->store };
 	json_t *record;
 	bool ok;
 
 	agent_wait(&client, 0);
-	record =
-		json_pack("{s:s+, s:s, s:s, s:s, s:b, s:[], s:{s:I}}", "id", text_of(client.record, "id"),
-				  "b", "operation", "upgrade", "state", "running", "message", "", "agent", true,
-				  "steps", "began_ms", "pause", (json_int_t) clock_wall_ms());
+	record = json_pack("{s:s+, s:s, s:s, s:s, s:b, s:[], s:{s:I}, s:O*}", "id", id, "b",
+					   "operation", "upgrade", "state", "running", "message", "", "agent", true,
+					   "steps", "began_ms", "pause", (json_int_t) clock_wall_ms(), PHASE_GROUPS,
+					   json_object_get(committed_upgrade(request), PHASE_GROUPS));
 	rolling_set_time(record, "started_at", clock_wall_ms());
 	ok = json_object_update(record, request->fields) == 0;
 	for (int i = 0; ok && i < WRITE_TRIES; i++, agent_wait(&client, 0))
 	{
-		ok = rolling_is_running(client.record) &&
-			 strcmp(text_of(client.record, "id"), text_of(request->running, "id")) == 0;
+		/* with Citus, the upgrade may have ended in this group */
+		ok = rolling_is_running(client.record) ? strcmp(text_of(client.record, "id"), id) == 0
+											   : request->ctl->is_citus;
 		if (ok && agent_put_key(&client, ROLLING_KEY, record))
 			break;
 		ok = ok && i + 1 < WRITE_TRIES;
@@ -297,6 +358,15 @@ is_reversible(const json_t *record)
 	return phase != NULL && phase->kind == PHASE_REVERSIBLE;
 }
 
+static const char *
+option_in_record(const json_t *record, size_t position)
+{
+	const char *field = text_options[position].field;
+
+	return text_options[position].option == OPTION_KEEP ? kept_members(record, field)
+														: text_of(record, field);
+}
+
 /* Does the running operation have other options than this command? */
 static bool
 has_other_options(const Request *request)
@@ -309,14 +379,14 @@ has_other_options(const Request *request)
 		return true;
 	if (is_action(request, "back"))
 		return ctl->values[OPTION_KEEP] != NULL &&
-			   strcmp(ctl->values[OPTION_KEEP], text_of(record, "leader")) != 0;
+			   strcmp(ctl->values[OPTION_KEEP], kept_members(record, "leader")) != 0;
 	if (is_action(request, "finish"))
 		return false;
 	for (size_t i = 0; i < sizeof(text_options) / sizeof(text_options[0]); i++)
 	{
 		const char *value = ctl->values[text_options[i].option];
 
-		if (strcmp(value != NULL ? value : "", text_of(record, text_options[i].field)) != 0)
+		if (strcmp(value != NULL ? value : "", option_in_record(record, i)) != 0)
 			return true;
 	}
 	return strtol(ctl->values[OPTION_TO_VERSION], NULL, 10) != number_of(record, "to") ||
@@ -335,11 +405,11 @@ print_in_progress(const Request *request)
 	fputs("Warning: The options of this command differ and are ignored. In effect:", stdout);
 	if (number_of(record, "to") != 0)
 		printf(" --to %d", (int) number_of(record, "to"));
-	if (is_action(request, "back"))
+	if (is_action(request, "back") && json_object_get(record, "keep_list") == NULL)
 		printf(" --keep '%s'", text_of(record, "leader"));
 	for (size_t i = 0; i < sizeof(text_options) / sizeof(text_options[0]); i++)
-		if (text_of(record, text_options[i].field)[0] != '\0')
-			printf(" %s '%s'", text_options[i].name, text_of(record, text_options[i].field));
+		if (option_in_record(record, i)[0] != '\0')
+			printf(" %s '%s'", text_options[i].name, option_in_record(record, i));
 	if (json_is_true(json_object_get(record, "accept_slot_loss")))
 		fputs(" --accept-slot-loss", stdout);
 	printf(" --timeout %d\n", (int) (number_of(record, "step_timeout_ms") / 1000));
@@ -354,38 +424,105 @@ is_in_progress(const Request *request)
 	return is_action(request, text_of(request->running, "action"));
 }
 
-static bool
-begin(const Request *request)
+/* The record of an upgrade command that is in progress in any group; NULL if there is none. */
+static const json_t *
+find_running(const Requests *all)
 {
-	Ctl *ctl = request->ctl;
+	for (int i = 0; i < all->count; i++)
+		if (all->items[i].running != NULL)
+			return all->items[i].running;
+	return NULL;
+}
 
-	if (ctl->flags[OPTION_CANCEL])
-	{
-		if (request->running == NULL)
-			return ctl_refuse("no upgrade is in progress");
-		if (!is_reversible(request->running))
-			return refuse("it is too late to cancel",
-						  "Wait for the end, and see \"patroni_ctl upgrade back\".");
-		return operation_cancel(ctl) == CTL_EXIT_OK;
-	}
-	if (is_in_progress(request))
-	{
-		print_in_progress(request);
-		return true;
-	}
-	if (request->running != NULL &&
-		!(is_action(request, "back") && committed_upgrade(request) != NULL))
+static bool
+cancel(const Requests *all)
+{
+	const json_t *running = find_running(all);
+
+	if (running == NULL)
+		return ctl_refuse("no upgrade is in progress");
+	if (!is_reversible(running))
+		return refuse("it is too late to cancel",
+					  "Wait for the end, and see \"patroni_ctl upgrade back\".");
+	return operation_cancel(all->items[0].ctl) == CTL_EXIT_OK;
+}
+
+static bool
+prepare(const Request *request, bool is_running)
+{
+	if (is_running && !(is_action(request, "back") && committed_upgrade(request) != NULL))
 		return refuse("another upgrade command is in progress",
 					  "Wait for it, or run \"patroni_ctl upgrade --cancel\".");
-	if (!is_supported(request) || !(is_action(request, "back")	   ? prepare_back(request)
-									: is_action(request, "finish") ? prepare_finish(request)
-																   : prepare_upgrade(request)))
+	if (!is_supported(request))
 		return false;
-	if (!is_action(request, "check") && !ctl->flags[OPTION_FORCE] && !ctl_confirm("Are you sure?"))
+	if (is_action(request, "back"))
+		return prepare_back(request);
+	return is_action(request, "finish") ? prepare_finish(request) : prepare_upgrade(request);
+}
+
+/* The shards of a group that was removed since would be missing on the old version. */
+static bool
+has_upgraded_groups(const Requests *all)
+{
+	const json_t *groups = json_object_get(committed_upgrade(&all->items[0]), PHASE_GROUPS);
+
+	return groups == NULL || json_array_size(groups) == (size_t) all->count ||
+		   refuse("a group was removed after the upgrade", "Restore a backup instead.");
+}
+
+static bool
+write_records(const Requests *all)
+{
+	const json_t *running = find_running(all);
+	Ctl *ctl = all->items[0].ctl;
+	json_t *fields_by_group;
+	bool ok = true;
+
+	for (int i = 0; ok && running != NULL && i < all->count; i++)
+		ok = replace_running(&all->items[i], text_of(running, "id"));
+	if (running != NULL)
+		return ok;
+	if (!ctl->is_citus)
+		return operation_begin(ctl, "upgrade", all->items[0].fields) == CTL_EXIT_OK;
+	fields_by_group = json_pack("{}");
+	for (int i = 0; i < all->count; i++)
+	{
+		char number[16];
+
+		snprintf(number, sizeof(number), "%d", all->items[i].group->number);
+		json_object_set(fields_by_group, number, all->items[i].fields);
+	}
+	ok = operation_begin_groups(ctl, "upgrade", fields_by_group) == CTL_EXIT_OK;
+	json_decref(fields_by_group);
+	return ok;
+}
+
+static bool
+begin(const Requests *all)
+{
+	const Request *first = &all->items[0];
+	const Ctl *ctl = first->ctl;
+
+	if (ctl->flags[OPTION_CANCEL])
+		return cancel(all);
+	if (is_in_progress(first))
+	{
+		print_in_progress(first);
+		return true;
+	}
+	for (int i = 0; i < all->count; i++)
+	{
+		if (prepare(&all->items[i], find_running(all) != NULL))
+			continue;
+		if (ctl->is_citus)
+			fprintf(stderr, "This was found in group %d.\n", all->items[i].group->number);
+		return false;
+	}
+	if (is_action(first, "back") && !has_upgraded_groups(all))
+		return false;
+	if (!is_action(first, "check") && !ctl->flags[OPTION_FORCE] && !ctl_confirm("Are you sure?"))
 		return ctl_refuse("Aborted, nothing was changed");
-	return request->running != NULL
-			   ? replace_running(request)
-			   : operation_begin(ctl, "upgrade", request->fields) == CTL_EXIT_OK;
+	return write_records(all);
 }
 
 static void
@@ -418,46 +555,117 @@ print_result(const Request *request, const json_t *record)
 			 ? "A full backup starts automatically."
 			 : "Take a new base backup: the new version cannot use older ones.");
 	if (text_of(record, "keep")[0] != '\0')
-		printf("%s stays stopped on the old version, for \"patroni_ctl upgrade back\".\n",
-			   text_of(record, "keep"));
+		printf("%s %s stopped on the old version, for \"patroni_ctl upgrade back\".\n",
+			   kept_members(record, "keep"), request->ctl->is_citus ? "stay" : "stays");
 	puts("To remove the old version's data, run \"patroni_ctl upgrade finish\". Then update "
 		 "data_dir, bin_dir and the other paths of the old version in each member's configuration "
 		 "file.");
 }
 
 static int
-run(Request *request, int64_t timeout_s)
+run(const Requests *all)
 {
-	const ClusterView *view = &request->group->view;
-	json_t *record = rolling_read(view);
+	const Request *first = &all->items[0];
+	Ctl *ctl = first->ctl;
 	json_t *last = NULL;
 	int status = CTL_EXIT_OK;
 
-	if (rolling_is_running(record) && strcmp(text_of(record, "operation"), "upgrade") == 0)
-		request->running = record;
+	if (!begin(all))
+		status = CTL_EXIT_ERROR;
+	else if (ctl->flags[OPTION_CANCEL] || (ctl->flags[OPTION_NO_WAIT] && !is_in_progress(first)))
+		puts("The members have been asked to do so.");
+	else if (!ctl->flags[OPTION_NO_WAIT])
+	{
+		puts("The members continue if this command is interrupted.");
+		status = operation_follow(ctl, &last);
+		print_result(first, last);
+		if (status == CTL_EXIT_OK && json_object_get(last, "old_identifier") != NULL &&
+			strcmp(text_of(last, "action"), "check") != 0)
+			site_command_follow(ctl, last);
+	}
+	json_decref(last);
+	return status;
+}
+
+/* Complete a request from a cluster with one group, which it takes over.  False if that is NULL. */
+static bool
+read_request(Request *request, CtlCluster *cluster, int64_t timeout_s)
+{
+	const ClusterView *view;
+
+	if (cluster == NULL)
+		return false;
+	request->cluster = cluster;
+	request->group = &cluster->groups[0];
+	request->store = cluster->store;
+	view = &request->group->view;
+	request->record = rolling_read(view);
+	if (rolling_is_running(request->record) &&
+		strcmp(text_of(request->record, "operation"), "upgrade") == 0)
+		request->running = request->record;
 	request->upgraded = agent_get_key(request->store, UPGRADE_KEY);
 	request->fields = json_pack("{s:s, s:s, s:s, s:I, s:{}, s:{}}", "action", request->action,
 								"leader", view->leader, "primary", view->leader, "step_timeout_ms",
 								(json_int_t) timeout_s * 1000, "reports", "config_patch");
-	if (!begin(request))
-		status = CTL_EXIT_ERROR;
-	else if (request->ctl->flags[OPTION_CANCEL] ||
-			 (request->ctl->flags[OPTION_NO_WAIT] && !is_in_progress(request)))
-		puts("The members have been asked to do so.");
-	else if (!request->ctl->flags[OPTION_NO_WAIT])
-	{
-		puts("The members continue if this command is interrupted.");
-		status = operation_follow(request->ctl, &last);
-		print_result(request, last);
-		if (status == CTL_EXIT_OK && json_object_get(last, "old_identifier") != NULL &&
-			strcmp(text_of(last, "action"), "check") != 0)
-			site_command_follow(request->ctl, last);
-	}
-	json_decref(last);
+	return true;
+}
+
+/* A group without members may have been drained.  If not, the coordinator's check finds it. */
+static bool
+takes_part(const CtlCluster *cluster, const CtlGroup *group)
+{
+	json_t *upgraded = operation_key(cluster, group->number, UPGRADE_KEY);
+	json_t *record = rolling_read(&group->view);
+	bool result = group->number == CITUS_COORDINATOR || group->view.n_members > 0 ||
+				  upgraded != NULL || rolling_is_running(record);
+
+	json_decref(upgraded);
 	json_decref(record);
-	json_decref(request->upgraded);
-	json_decref(request->fields);
-	return status;
+	return result;
+}
+
+/* Fill in one copy of "common" for each group.  False: it has been said why not. */
+static bool
+read_requests(Requests *all, const Request *common, int64_t timeout_s)
+{
+	Ctl *ctl = common->ctl;
+	CtlCluster *cluster = cluster_load(ctl, ctl->scope);
+	bool ok = true;
+
+	if (cluster == NULL)
+		return false;
+	all->items = calloc((size_t) cluster->n_groups, sizeof(Request));
+	if (all->items == NULL)
+		ok = ctl_refuse("out of memory");
+	else if (!ctl->is_citus)
+	{
+		all->items[all->count++] = *common;
+		return read_request(&all->items[0], cluster, timeout_s);
+	}
+	for (int i = 0; all->items != NULL && ok && i < cluster->n_groups; i++)
+	{
+		Ctl one = operation_in_group(ctl, cluster->groups[i].number);
+
+		if (!takes_part(cluster, &cluster->groups[i]))
+			continue;
+		all->items[all->count] = *common;
+		ok = read_request(&all->items[all->count++], cluster_load(&one, ctl->scope), timeout_s);
+	}
+	cluster_unload(cluster);
+	return ok && all->count > 0;
+}
+
+static void
+free_requests(Requests *all)
+{
+	for (int i = 0; i < all->count; i++)
+	{
+		json_decref(all->items[i].record);
+		json_decref(all->items[i].upgraded);
+		json_decref(all->items[i].fields);
+		cluster_unload(all->items[i].cluster);
+	}
+	free(all->items);
 }
 
 /* patroni_ctl upgrade [check|back|finish]; returns the exit code. */
@@ -469,8 +677,8 @@ command_upgrade(Ctl *ctl)
 	int64_t timeout_s = ctl->values[OPTION_TIMEOUT] != NULL
 							? strtoll(ctl->values[OPTION_TIMEOUT], NULL, 10)
 							: TIMEOUT_S;
-	CtlCluster *cluster;
-	int status;
+	Requests all = { 0 };
+	int status = CTL_EXIT_ERROR;
 
 	if (!takes_version && !is_action(&request, "back") && !is_action(&request, "finish"))
 		return ctl_usage_error(ctl, "'%s' is not one of 'check', 'back', 'finish'.",
@@ -484,12 +692,9 @@ command_upgrade(Ctl *ctl)
 							   TIMEOUT_MIN_S);
 	if (ctl->scope == NULL)
 		return ctl_fail("give a member's configuration file with -c");
-	cluster = is_supported(&request) ? cluster_load(ctl, ctl->scope) : NULL;
-	if (cluster == NULL)
-		return CTL_EXIT_ERROR;
-	request.group = &cluster->groups[0];
-	request.store = cluster->store;
-	status = run(&request, timeout_s);
-	cluster_unload(cluster);
+	ctl->has_group = false;
+	if (is_supported(&request) && read_requests(&all, &request, timeout_s))
+		status = run(&all);
+	free_requests(&all);
 	return status;
 }

@@ -21,7 +21,8 @@
 
 #define UPGRADE_PORT "50432" /* of temporary servers, which have only a private socket */
 
-#define UPGRADE_SCRATCH "/scratch" /* in work_dir: the data directory that "back" rehearses in */
+#define UPGRADE_SCRATCH "/scratch" /* in work_dir: a data directory of the old version */
+#define UPGRADE_BEGUN	"/begun"   /* in work_dir: pg_upgrade has begun on this member */
 #define UPGRADE_STOP_MS 30000
 
 #define UPGRADE_DATABASES_SQL "SELECT json_agg(datname) FROM pg_database WHERE datallowconn"
@@ -52,6 +53,8 @@ typedef struct Upgrade
 	json_t *texts;			/* of upgrade_text() */
 	PGconn *conn;			/* of upgrade_connect() */
 	struct SiteAgent *site; /* instead of "loop", in the standby site; else NULL */
+	PGconn **blockers;		/* malloc'ed; the sessions that block the two-phase commits of Citus */
+	int n_blockers;
 	Error error;
 } Upgrade;
 
@@ -72,6 +75,18 @@ extern StepResult upgrade_catch_up(Upgrade *up);
 /* upgrade_check.c */
 extern bool upgrade_check(Upgrade *up);
 extern bool upgrade_list_extensions(Upgrade *up);
+
+/* upgrade_citus.c */
+extern bool upgrade_has_citus(const Upgrade *up);
+extern bool upgrade_citus_check(Upgrade *up);
+extern bool upgrade_citus_check_version(Upgrade *up, PGconn *scratch);
+extern bool upgrade_citus_follow_estimate(Upgrade *up);
+extern StepResult upgrade_citus_block(void *context);
+extern StepResult upgrade_citus_verify_idle(void *context);
+extern void upgrade_citus_end_sessions(Upgrade *up);
+extern void upgrade_citus_unblock(Upgrade *up);
+extern bool upgrade_citus_convert(Upgrade *up, const UpgradeSide *from);
+extern void upgrade_citus_revert(Upgrade *up);
 
 /* upgrade_files.c */
 extern bool upgrade_file_error(Upgrade *up, const char *verb, const char *path);
@@ -106,7 +121,10 @@ extern bool upgrade_remove_scratch(Upgrade *up);
 extern bool upgrade_remove_side(Upgrade *up, const UpgradeSide *side);
 
 /* upgrade_verify.c */
-extern PGconn *upgrade_open_new(Upgrade *up, const char *options);
+extern PGconn *upgrade_open_server(Upgrade *up, const UpgradeSide *side, const char *options,
+								   const char *settings);
+extern PGconn *upgrade_open_binary(Upgrade *up, const UpgradeSide *side, const char *options);
+extern UpgradeSide upgrade_scratch_side(Upgrade *up);
 extern bool upgrade_rehearse_new(Upgrade *up);
 extern bool upgrade_rehearse_old(Upgrade *up);
 extern bool upgrade_verify_databases(Upgrade *up, PGconn *server, bool reads_pages);
@@ -124,7 +142,7 @@ extern bool upgrade_start_server(Upgrade *up, const UpgradeSide *side, const cha
 extern bool upgrade_initdb(Upgrade *up, const UpgradeSide *side);
 extern const char *upgrade_isolation_options(Upgrade *up, const UpgradeSide *side);
 extern const char *upgrade_server_options(Upgrade *up, const UpgradeSide *side);
-extern bool upgrade_pg_upgrade(Upgrade *up, bool only_checks);
+extern bool upgrade_pg_upgrade(Upgrade *up, const UpgradeSide *from, bool only_checks);
 extern PGconn *upgrade_connect(Upgrade *up);
 extern PGconn *upgrade_connect_leader(Upgrade *up);
 extern const char *upgrade_query(Upgrade *up, PGconn *conn, const char *sql, const char *parameter);

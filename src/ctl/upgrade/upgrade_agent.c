@@ -104,10 +104,14 @@ begin_round(void *context, bool is_new)
 	Upgrade *up = context;
 
 	up->record = up->loop.record.json;
-	if (is_new)
+	/* from "citus-block" to "stop", the clients stay as they are */
+	if (up->loop.phase == NULL || up->loop.phase->kind != PHASE_REVERSIBLE)
+		upgrade_citus_unblock(up);
+	if (is_new && up->n_blockers == 0)
 		up->has_paused_clients = false;
 	json_array_clear(up->texts);
-	return up->loop.phase == NULL || !upgrade_follow_leader(up);
+	return up->loop.phase == NULL ||
+		   !(upgrade_follow_leader(up) || upgrade_citus_follow_estimate(up));
 }
 
 static StepResult
@@ -136,6 +140,7 @@ command_upgrade_agent(Ctl *ctl)
 		.catch_up = catch_up,
 	};
 	code = ok ? phase_loop_run(&up.loop) : CTL_EXIT_ERROR;
+	upgrade_citus_unblock(&up);
 	PQfinish(up.conn);
 	json_decref(up.plan);
 	json_decref(up.texts);

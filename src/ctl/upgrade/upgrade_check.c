@@ -9,6 +9,7 @@
  */
 #include "ctl/upgrade/upgrade.h"
 
+#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/statvfs.h>
@@ -25,6 +26,8 @@
 
 #define FIXED_PAUSE_S 3 /* stopping, starting and converting, apart from the schema */
 
+#define SCRATCH_OPTIONS "-c full_page_writes=off -c max_wal_size=256MB -c wal_keep_size=0"
+
 /* Each query returns a list of names, or null if there is nothing to say. */
 static const struct
 {
@@ -33,8 +36,13 @@ static const struct
 	const char *text;
 	const char *sql;
 } findings[] = {
+	/* Citus completes its own, at the latest in its recovery once a minute */
 	{ true, "problems", "commit or roll back the prepared transactions",
-	  "SELECT string_agg(gid, ', ') FROM pg_prepared_xacts" },
+	  "SELECT string_agg(gid, ', ') FROM pg_prepared_xacts WHERE NOT (gid ^@ 'citus_' AND prepared "
+	  "> now() - interval '2 min')" },
+	{ true, "problems", "allow connections to, or drop, the databases",
+	  "SELECT string_agg(datname, ', ') FROM pg_database WHERE NOT datallowconn AND datname <> "
+	  "'template0'" },
 	{ true, NULL, "before PostgreSQL 17, pg_upgrade loses the position of the logical slots",
 	  "SELECT string_agg(slot_name, ', ') FROM pg_replication_slots WHERE slot_type = 'logical' "
 	  "AND NOT temporary AND current_setting('server_version_num')::int < 170000" },
@@ -219,7 +227,9 @@ query_databases(Upgrade *up, const char *sql)
 											 &up->error);
 		json_t *part;
 
-		text = upgrade_tick(up) ? upgrade_query(up, conn, sql, NULL) : NULL;
+		if (upgrade_has_citus(up))
+			text = upgrade_query(up, conn, "SET citus.override_table_visibility = off", NULL);
+		text = text != NULL && upgrade_tick(up) ? upgrade_query(up, conn, sql, NULL) : NULL;
 		part = text != NULL ? json_loads(text, 0, NULL) : NULL;
 		json_array_extend(all, part);
 		json_decref(part);
@@ -267,6 +277,8 @@ check_space(Upgrade *up)
 	for (size_t i = 0; i < json_array_size(sizes); i++)
 		needed += 3 * (unsigned long long) json_integer_value(json_array_get(sizes, i));
 	json_decref(sizes);
+	if (upgrade_has_citus(up))
+		needed *= 2; /* see rehearse_citus() */
 	if (statvfs(up->old.data_dir, &disk) != 0)
 		return upgrade_file_error(up, "access", up->old.data_dir);
 	return (unsigned long long) disk.f_bavail * disk.f_frsize >= needed ||
@@ -356,23 +368,23 @@ check_collations(Upgrade *up, PGconn *scratch)
 }
 
 static bool
-restore_schema(Upgrade *up)
+restore_schema(Upgrade *up, const UpgradeSide *side)
 {
 	const char *user = text_of(up->plan, "user");
 	const char *dump = upgrade_text(up, "%s/schema.sql", up->work_dir);
-	bool ok = upgrade_run(up, up->new.bin_dir,
+	bool ok = upgrade_run(up, side->bin_dir,
 						  UPGRADE_WORDS("pg_dumpall", "-U", user, "--binary-upgrade",
 										"--schema-only", "--quote-all-identifiers",
 										"--no-tablespaces", "--no-role-passwords",
 										"--no-subscriptions", "--no-sync", "-f", dump)) &&
-			  upgrade_run(up, up->new.bin_dir,
+			  upgrade_run(up, side->bin_dir,
 						  UPGRADE_WORDS("psql", "-Xq", "-h", up->work_dir, "-p", UPGRADE_PORT, "-U",
 										user, "-d", "postgres", "-v", "ON_ERROR_STOP=1", "-v",
 										"VERBOSITY=terse", "-o", "/dev/null", "-f", dump));
 
 	(void) unlink(dump);
 	return ok ||
-		   error_wrap(&up->error, "could not restore the schema on PostgreSQL %d", up->new.major);
+		   error_wrap(&up->error, "could not restore the schema on PostgreSQL %d", side->major);
 }
 
 /* pg_dump locks all tables of a database.  If it filled the lock table, clients would get errors. */
@@ -399,16 +411,48 @@ check_locks(Upgrade *up)
 
 /* The caller stops the scratch server. */
 static bool
-check_on_scratch_server(Upgrade *up)
+check_on_scratch_server(Upgrade *up, bool restores_schema)
 {
-	PGconn *scratch =
-		upgrade_open_new(up, "-c full_page_writes=off -c max_wal_size=256MB -c wal_keep_size=0");
-	bool ok =
-		scratch != NULL && check_libraries(up, scratch) && check_collations(up, scratch) &&
-		(!is_leader(up) || (restore_schema(up) && upgrade_verify_databases(up, scratch, false)));
+	PGconn *scratch = upgrade_open_binary(up, &up->new, SCRATCH_OPTIONS);
+	bool ok = scratch != NULL && check_libraries(up, scratch) && check_collations(up, scratch) &&
+			  (!upgrade_has_citus(up) || upgrade_citus_check_version(up, scratch)) &&
+			  (!restores_schema ||
+			   (restore_schema(up, &up->new) && upgrade_verify_databases(up, scratch, false)));
 
 	PQfinish(scratch);
 	return ok;
+}
+
+static bool
+record_estimate(Upgrade *up, int64_t began_ms)
+{
+	return upgrade_update(
+		up, json_pack("{s:I}", "estimate_s",
+					  (json_int_t) (clock_now_ms() - began_ms + 999) / 1000 + FIXED_PAUSE_S));
+}
+
+/*
+ * pg_upgrade --check fails whenever a distributed commit is in progress, and the schema cannot be
+ * restored before citus_prepare_pg_upgrade().  So a copy of the schema is really upgraded.
+ */
+static bool
+rehearse_citus(Upgrade *up)
+{
+	const UpgradeSide copy = upgrade_scratch_side(up);
+	PGconn *conn = NULL;
+	int64_t began_ms;
+	bool ok;
+
+	if (check_on_scratch_server(up, false) &&
+		agent_stop_server(up->new.data_dir, SIGINT, UPGRADE_STOP_MS, &up->error) &&
+		upgrade_initdb(up, &copy))
+		conn = upgrade_open_binary(up, &copy, SCRATCH_OPTIONS);
+	ok = conn != NULL && restore_schema(up, &copy);
+	PQfinish(conn);
+	began_ms = clock_now_ms();
+	return ok && agent_stop_server(copy.data_dir, SIGINT, UPGRADE_STOP_MS, &up->error) &&
+		   upgrade_citus_convert(up, &copy) && upgrade_verify_primary(up) &&
+		   record_estimate(up, began_ms);
 }
 
 static bool
@@ -416,10 +460,12 @@ rehearse(Upgrade *up)
 {
 	int64_t began_ms = clock_now_ms();
 
-	return check_locks(up) && upgrade_pg_upgrade(up, true) && check_on_scratch_server(up) &&
-		   upgrade_update(up, json_pack("{s:I}", "estimate_s",
-										(json_int_t) (clock_now_ms() - began_ms + 999) / 1000 +
-											FIXED_PAUSE_S));
+	if (!check_locks(up))
+		return false;
+	if (upgrade_has_citus(up))
+		return rehearse_citus(up);
+	return upgrade_pg_upgrade(up, &up->old, true) && check_on_scratch_server(up, true) &&
+		   record_estimate(up, began_ms);
 }
 
 /* A converted standby has its own pages and the primary's pg_control. */
@@ -470,13 +516,13 @@ check_standby(Upgrade *up)
 bool
 upgrade_check(Upgrade *up)
 {
-	if (!report_findings(up) || !report_replica_methods(up) || !check_archive(up) ||
-		!upgrade_make_plan(up) || !check_paths(up) || !check_dynamic_paths(up) ||
-		!check_space(up) || !upgrade_initdb(up, &up->new) || !check_new_directory(up) ||
-		!upgrade_rehearse_new(up))
+	if (!report_findings(up) || (is_leader(up) && !upgrade_citus_check(up)) ||
+		!report_replica_methods(up) || !check_archive(up) || !upgrade_make_plan(up) ||
+		!check_paths(up) || !check_dynamic_paths(up) || !check_space(up) ||
+		!upgrade_initdb(up, &up->new) || !check_new_directory(up) || !upgrade_rehearse_new(up))
 		return false;
 	if (is_leader(up) ? !report_physical_slots(up) || !rehearse(up) || !upgrade_check_pgbouncer(up)
-					  : !check_standby(up) || !check_on_scratch_server(up))
+					  : !check_standby(up) || !check_on_scratch_server(up, false))
 		return false;
 	if (!upgrade_remove_side(up, &up->new))
 		return false;

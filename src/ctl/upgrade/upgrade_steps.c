@@ -173,6 +173,7 @@ stop_primary(void *context)
 
 	if (agent_server_runs(up->old.data_dir) && !upgrade_pause_pgbouncer(up))
 		return STEP_FAILED;
+	upgrade_citus_end_sessions(up);
 	result = phase_loop_stop_and_hold(&up->loop);
 	if (result != STEP_DONE)
 		return result;
@@ -190,11 +191,13 @@ upgrade_primary(void *context)
 {
 	Upgrade *up = context;
 
-	if (upgrade_exists(up, up->work_dir, "/begun"))
+	if (upgrade_exists(up, up->work_dir, UPGRADE_BEGUN))
 		return fails(up, "pg_upgrade was interrupted");
 	/* only this process knows that no reboot has lost what pg_upgrade has not flushed */
-	up->has_upgraded = upgrade_write(up, upgrade_text(up, "%s/begun", up->work_dir), "") &&
-					   upgrade_pg_upgrade(up, false) && upgrade_verify_primary(up);
+	up->has_upgraded = upgrade_write(up, upgrade_text(up, "%s" UPGRADE_BEGUN, up->work_dir), "") &&
+					   (upgrade_has_citus(up) ? upgrade_citus_convert(up, &up->old)
+											  : upgrade_pg_upgrade(up, &up->old, false)) &&
+					   upgrade_verify_primary(up);
 	return result_of(up->has_upgraded);
 }
 
@@ -351,7 +354,10 @@ start_primary(void *context)
 					   "SELECT EXISTS (SELECT FROM pg_stat_replication WHERE sync_state IN "
 					   "('sync', 'quorum'))",
 					   NULL, "there is no synchronous standby");
-	return result == STEP_DONE ? written(up, upgrade_resume_pgbouncer(up)) : result;
+	/* the clients of Citus need all groups, so they wait until the phase "resume" */
+	if (result != STEP_DONE || upgrade_has_citus(up))
+		return result;
+	return written(up, upgrade_resume_pgbouncer(up));
 }
 
 static bool
@@ -479,10 +485,11 @@ return_to_old(Upgrade *up)
 						upgrade_prepare_clone(up, &up->old))
 				   ? upgrade_switch(up, &up->old)
 				   : STEP_FAILED;
-	return agent_stop_server(up->old.data_dir, SIGINT, UPGRADE_STOP_MS, &up->error) &&
-				   upgrade_remove_side(up, &up->new) && upgrade_enable_old(up, true)
-			   ? STEP_RELEASE
-			   : STEP_FAILED;
+	if (!agent_stop_server(up->old.data_dir, SIGINT, UPGRADE_STOP_MS, &up->error) ||
+		!upgrade_remove_side(up, &up->new) || !upgrade_enable_old(up, true))
+		return STEP_FAILED;
+	upgrade_citus_revert(up);
+	return STEP_RELEASE;
 }
 
 /*
@@ -679,11 +686,16 @@ const Phase upgrade_phases[] = {
 	{ "check", PHASE_REVERSIBLE, check_member, check_member, "pause",
 	  .message = "checking the members and rehearsing the schema", .collects_problems = true },
 	{ "pause", PHASE_REVERSIBLE, prepare_primary, prepare_standby, "site-pause",
-	  .message = "pausing automatic failover" },
-	{ "site-pause", PHASE_REVERSIBLE, site_upgrade_pause, NULL, "stop",
+	  .message = "pausing automatic failover", .awaits_groups = true },
+	{ "site-pause", PHASE_REVERSIBLE, site_upgrade_pause, NULL, "citus-block",
 	  .message = "pausing site failover", .only_with = SITE_PHASES },
-	{ "stop", PHASE_REVERSIBLE, stop_primary, NULL, "pg_upgrade",
-	  .message = "stopping the primary" },
+	{ "citus-block", PHASE_REVERSIBLE, upgrade_citus_block, NULL, "citus-idle",
+	  .message = "blocking distributed commits", .only_with = PHASE_GROUPS, .awaits_groups = true },
+	{ "citus-idle", PHASE_REVERSIBLE, upgrade_citus_verify_idle, NULL, "stop",
+	  .message = "checking that no distributed commit is incomplete", .only_with = PHASE_GROUPS,
+	  .awaits_groups = true },
+	{ "stop", PHASE_REVERSIBLE, stop_primary, NULL, "pg_upgrade", .message = "stopping the primary",
+	  .awaits_groups = true },
 	{ "pg_upgrade", PHASE_REVERSIBLE, upgrade_primary, replay_shutdown, "seed",
 	  .message = "running pg_upgrade; the standbys serve reads" },
 	{ "seed", PHASE_REVERSIBLE, save_seed, stop_standby, "site-claim",
@@ -695,7 +707,7 @@ const Phase upgrade_phases[] = {
 	{ "start", PHASE_NEEDS_LEADER, start_primary, start_standby, "resume",
 	  .message = "starting the primary and converting the standbys" },
 	{ "resume", PHASE_BEST_EFFORT, resume_cluster, resume_cluster, "analyze",
-	  .message = "resuming automatic failover" },
+	  .message = "resuming automatic failover", .awaits_groups = true },
 	{ "analyze", PHASE_BEST_EFFORT, analyze, NULL, NULL,
 	  .message = "collecting planner statistics; the cluster accepts writes" },
 
@@ -707,11 +719,11 @@ const Phase upgrade_phases[] = {
 	{ "back-check", PHASE_REVERSIBLE, check_kept, check_plan, "back-pause",
 	  .message = "checking the standby that was kept" },
 	{ "back-pause", PHASE_REVERSIBLE, pause_cluster, NULL, "back-site",
-	  .message = "pausing automatic failover" },
+	  .message = "pausing automatic failover", .awaits_groups = true },
 	{ "back-site", PHASE_REVERSIBLE, site_upgrade_back, NULL, "back-stop",
 	  .message = "pausing site failover", .only_with = SITE_PHASES },
 	{ "back-stop", PHASE_REVERSIBLE, stop_for_return, stop_for_return, "back-adopt",
-	  .message = "stopping the new version" },
+	  .message = "stopping the new version", .awaits_groups = true },
 	{ "back-adopt", PHASE_NEEDS_LEADER, adopt_old, NULL, "back-start",
 	  .message = "committing to the old version" },
 	{ "back-start", PHASE_NEEDS_LEADER, promote_kept, NULL, "back-clone",

@@ -35,6 +35,9 @@
 #define OUTPUT_SHOWN 700 /* bytes from the end of a failed program's output */
 #define LOG_READ_MAX (64 << 20)
 
+/* A program sees the shards of its own server, and reaches no other node. */
+#define CITUS_SETTINGS "-c citus.override_table_visibility=off -c citus.enable_ddl_propagation=off"
+
 /* Format a text that lives until the end of the step.  Exits if out of memory. */
 const char *
 upgrade_text(Upgrade *up, const char *format, ...)
@@ -65,6 +68,7 @@ start(Upgrade *up, const char *program, const char *const *words, int output)
 						   .directory = access(up->work_dir, X_OK) == 0 ? up->work_dir : "/",
 						   .death_signal = SIGKILL,
 						   .session = up->conn,
+						   .settings = upgrade_has_citus(up) ? CITUS_SETTINGS : NULL,
 						   .version_num = strcmp(words[0], "pg_upgrade") != 0 &&
 												  PQstatus(up->conn) == CONNECTION_OK
 											  ? PQserverVersion(up->conn)
@@ -271,7 +275,7 @@ keep_reports(Upgrade *up)
 
 /* Run pg_upgrade --link, or only its check against the running server.  Flushes nothing. */
 bool
-upgrade_pg_upgrade(Upgrade *up, bool only_checks)
+upgrade_pg_upgrade(Upgrade *up, const UpgradeSide *from, bool only_checks)
 {
 	long n_jobs = sysconf(_SC_NPROCESSORS_ONLN);
 
@@ -280,9 +284,9 @@ upgrade_pg_upgrade(Upgrade *up, bool only_checks)
 			UPGRADE_WORDS("pg_upgrade", "--link", only_checks ? "--check" : "--no-sync",
 						  upgrade_text(up, "--jobs=%ld", n_jobs < JOBS_MAX ? n_jobs : JOBS_MAX),
 						  "-U", text_of(up->plan, "user"), "-s", up->work_dir, "-b",
-						  up->old.bin_dir, "-B", up->new.bin_dir, "-d", up->old.data_dir, "-D",
+						  up->old.bin_dir, "-B", up->new.bin_dir, "-d", from->data_dir, "-D",
 						  up->new.data_dir, "-p", only_checks ? PQport(up->conn) : UPGRADE_PORT,
-						  "-P", UPGRADE_PORT, "-o", upgrade_server_options(up, &up->old), "-O",
+						  "-P", UPGRADE_PORT, "-o", upgrade_server_options(up, from), "-O",
 						  upgrade_server_options(up, &up->new))))
 		return true;
 	keep_reports(up);

@@ -3,8 +3,8 @@
  * upgrade_verify.c
  *      Tests configurations and data directories with temporary servers.
  *
- * These servers have only a private socket.  They run in binary upgrade mode (-b), as those of
- * pg_upgrade do, so neither autovacuum nor a background worker starts.  Nothing here changes the
+ * These servers have only a private socket.  Here they run in binary upgrade mode (-b), as those
+ * of pg_upgrade do, so neither autovacuum nor a background worker starts.  Nothing here changes the
  * rows of a table, whose files may be shared with the old version.
  *-------------------------------------------------------------------------
  */
@@ -21,12 +21,18 @@
 #include "postgres/postgres_files.h"
 #include "postgres/session.h"
 
-/* Statements that read the first, the middle and the last page of the largest tables. */
+#define BINARY_OPTIONS "-b -c fsync=off"
+
+/*
+ * Statements that read the first, the middle and the last page of the largest tables.  $1 lists
+ * those to leave out.  Other access methods than heap may not support a scan by ctid.
+ */
 #define SAMPLE_SQL \
 	"SELECT json_agg(format('SELECT FROM ONLY %s WHERE ctid IN (''(0,1)'', ''(%s,1)'', " \
 	"''(%s,1)'')', oid::regclass, last / 2, last)) FROM (SELECT oid, greatest(relpages - 1, 0) " \
-	"AS last FROM pg_class WHERE relkind = 'r' AND relpersistence = 'p' AND oid >= 16384 ORDER " \
-	"BY relpages DESC, oid LIMIT 20) AS sample"
+	"AS last FROM pg_class WHERE relkind = 'r' AND relpersistence = 'p' AND oid >= 16384 AND " \
+	"relam = (SELECT oid FROM pg_am WHERE amname = 'heap') AND oid <> ALL ($1::oid[]) ORDER BY " \
+	"relpages DESC, oid LIMIT 20) AS sample"
 
 /* The SQLSTATEs for a table that is locked or dropped meanwhile, and for recovery conflicts. */
 #define CONCURRENCY_ERRORS "55P03 42P01 3F000 40001 40P01"
@@ -34,8 +40,7 @@
 static bool
 start_server(Upgrade *up, const UpgradeSide *side, const char *options)
 {
-	return upgrade_start_server(
-			   up, side, upgrade_text(up, "-b -p " UPGRADE_PORT " -c fsync=off %s", options)) ||
+	return upgrade_start_server(up, side, upgrade_text(up, "-p " UPGRADE_PORT " %s", options)) ||
 		   error_wrap(&up->error, "PostgreSQL %d does not start with this configuration",
 					  side->major);
 }
@@ -47,23 +52,39 @@ stop_server(Upgrade *up, const UpgradeSide *side)
 }
 
 /*
- * Start a temporary server in the new data directory with these further options, and connect to
- * it.  The caller closes the connection.  upgrade_remove_side() stops a server that is left.
+ * Start a temporary server with these further options, and connect to it with these settings, which
+ * may be NULL.  The caller closes the connection.  upgrade_remove_side() stops a server that is left.
  */
 PGconn *
-upgrade_open_new(Upgrade *up, const char *options)
+upgrade_open_server(Upgrade *up, const UpgradeSide *side, const char *options, const char *settings)
 {
 	const SessionTarget target = { .host = up->work_dir,
 								   .database = "postgres",
 								   .user = text_of(up->plan, "user"),
+								   .settings = settings,
 								   .parameters = SESSION_PARAMETERS("port", UPGRADE_PORT) };
 
 	/* a login trigger could write to a table */
-	if (!start_server(up, &up->new,
-					  upgrade_text(up, "%s %s %s", upgrade_server_options(up, &up->new), options,
-								   up->new.major >= 17 ? "-c event_triggers=off" : "")))
+	if (!start_server(up, side,
+					  upgrade_text(up, "%s %s %s", upgrade_server_options(up, side), options,
+								   side->major >= 17 ? "-c event_triggers=off" : "")))
 		return NULL;
 	return session_open(&target, &up->error);
+}
+
+/* The same in binary upgrade mode, for a directory that need not survive a crash. */
+PGconn *
+upgrade_open_binary(Upgrade *up, const UpgradeSide *side, const char *options)
+{
+	return upgrade_open_server(up, side, upgrade_text(up, BINARY_OPTIONS " %s", options), NULL);
+}
+
+/* The old version in a directory for rehearsals; see upgrade_text() and upgrade_remove_scratch(). */
+UpgradeSide
+upgrade_scratch_side(Upgrade *up)
+{
+	return (UpgradeSide){ up->old.major, upgrade_text(up, "%s" UPGRADE_SCRATCH, up->work_dir),
+						  up->old.bin_dir, "", "" };
 }
 
 /* Start and stop an empty server with the member's own pg_hba.conf, TLS files and libraries. */
@@ -79,7 +100,7 @@ try_configuration(Upgrade *up, const UpgradeSide *side)
 	(void) unlink(upgrade_text(up, "%s/standby.signal", side->data_dir));
 	(void) unlink(upgrade_text(up, "%s/recovery.signal", side->data_dir));
 	return start_server(up, side,
-						upgrade_text(up, "-c config_file=%s %s",
+						upgrade_text(up, BINARY_OPTIONS " -c config_file=%s %s",
 									 side == &up->new ? upgrade_moved_text(up, conf) : conf,
 									 upgrade_isolation_options(up, side))) &&
 		   stop_server(up, side);
@@ -140,19 +161,33 @@ write_present_configuration(Upgrade *up)
 bool
 upgrade_rehearse_old(Upgrade *up)
 {
-	const UpgradeSide scratch = { up->old.major,
-								  upgrade_text(up, "%s" UPGRADE_SCRATCH, up->work_dir),
-								  up->old.bin_dir, "", "" };
+	const UpgradeSide scratch = upgrade_scratch_side(up);
 	bool ok = upgrade_remove_scratch(up) && write_present_configuration(up) &&
 			  upgrade_initdb(up, &scratch) && try_configuration(up, &scratch);
 
 	return upgrade_remove_scratch(up) && ok;
 }
 
+/* As an array of OIDs, the tables for which Citus would query other nodes.  Shows their shards. */
+static const char *
+distributed_tables(Upgrade *up, PGconn *conn)
+{
+	const char *catalog =
+		upgrade_query(up, conn, "SELECT to_regclass('pg_catalog.pg_dist_partition')", NULL);
+
+	if (catalog == NULL || catalog[0] == '\0')
+		return catalog != NULL ? "{}" : NULL;
+	if (upgrade_query(up, conn, "SET citus.override_table_visibility = off", NULL) == NULL)
+		return NULL;
+	return upgrade_query(up, conn, "SELECT ARRAY(SELECT logicalrelid::oid FROM pg_dist_partition)",
+						 NULL);
+}
+
 static bool
 read_sample(Upgrade *up, PGconn *conn)
 {
-	const char *text = upgrade_query(up, conn, SAMPLE_SQL, NULL);
+	const char *omitted = distributed_tables(up, conn);
+	const char *text = omitted != NULL ? upgrade_query(up, conn, SAMPLE_SQL, omitted) : NULL;
 	json_t *statements = text != NULL ? json_loads(text, 0, NULL) : NULL;
 	bool ok = text != NULL && upgrade_query(up, conn, "SET lock_timeout = '100ms'", NULL) != NULL;
 
@@ -197,7 +232,7 @@ upgrade_verify_databases(Upgrade *up, PGconn *server, bool reads_pages)
 bool
 upgrade_verify_primary(Upgrade *up)
 {
-	PGconn *conn = upgrade_open_new(up, "");
+	PGconn *conn = upgrade_open_binary(up, &up->new, "");
 	bool ok = upgrade_verify_databases(up, conn, false);
 	ControlFile control;
 
@@ -226,8 +261,9 @@ upgrade_verify_standby(Upgrade *up)
 	if (primary.data_checksum_version != 0 &&
 		primary.data_checksum_version != own.data_checksum_version)
 		return error_set(&up->error, "the primary has data checksums, but this standby has none");
-	conn = upgrade_open_new(up, "-c hot_standby=on -c primary_conninfo= -c restore_command= "
-								"-c archive_cleanup_command=");
+	conn = upgrade_open_binary(up, &up->new,
+							   "-c hot_standby=on -c primary_conninfo= -c restore_command= "
+							   "-c archive_cleanup_command=");
 	ok = upgrade_verify_databases(up, conn, true);
 	PQfinish(conn);
 	return ok && stop_server(up, &up->new);
