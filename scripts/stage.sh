@@ -37,8 +37,16 @@ if [ "$("$pg$bindir/pg_config" --pkglibdir)" != "$pkglibdir" ]; then
 else
 	# but these have their places built in, so it is installed once more
 	rm -r "$pg"
+	libraries=$pkglibdir extensions=$sharedir/extension
 	config=$(LIKE=${bindir%/bin} "$here/server.sh" "$("$config" --version | sed 's/^PostgreSQL \([0-9.]*\).*/\1/')" "$pg")
 	find_places
+	# with the extensions that were added to it, such as Citus
+	for file in "$libraries"/*.so; do
+		[ -e "$pkglibdir/${file##*/}" ] || cp "$file" "$pkglibdir/"
+	done
+	for file in "$extensions"/*; do
+		[ -e "$sharedir/extension/${file##*/}" ] || cp "$file" "$sharedir/extension/"
+	done
 	pg=
 fi
 perl=$pkglibdir/pgxs/src/test/perl
