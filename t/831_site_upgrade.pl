@@ -1,5 +1,5 @@
 # One command upgrades two sites: the standby site is checked, converted, and can then take over.
-# Also "upgrade back".  PATRONI_TEST_LONG=1 instead cancels it, and loses the primary site in the middle.
+# Also "upgrade back".  PATRONI_TEST_LONG=1 instead cancels it, and loses the primary site before and after the commit point.
 
 use strict;
 use warnings;
@@ -118,6 +118,25 @@ if ($ENV{PATRONI_TEST_LONG})
 	$sites->wait_until_ready('south');
 	is(all_rows(), join(' ', ('[1,2,3]') x 4), '... which follows on the old version');
 	has_none($to, '... and nothing is left');
+
+	($primary, $standby) = ($south->leader, $north->leader);
+	begin_upgrade($south);
+	$north->edit_config({ pause => JSON::PP::true });
+	is(end_of_upgrade($south)->{state}, 'done', 'the upgrade is committed');
+	$sites->insert('south', 4);
+	is(versions($north->nodes), "$from $from", 'the paused site keeps the old version');
+	$_->kill9 for $south->nodes;
+	$_->remove_traces for $south->nodes;
+	$north->edit_config({ pause => undef });
+	$sites->wait_for('the standby site has stopped', sub { !$north->leader && !grep { $_ } $sites->rows_of($north->nodes) });
+	like(run($standby, qw(site-failover --force --accept-data-loss)), qr/^1 .*data from before the last restore or upgrade/s, 'it does not take over with that');
+	like(run($standby, qw(site-failover --force --other-site-is-off)), qr/^0 /, '... except by force');
+	$primary = $sites->insert('north', 5);
+	$_->start for $south->nodes;
+	$sites->wait_until_ready('north');
+	is(versions(@nodes) . ' ' . all_rows(), join(' ', ($from) x 4, ('[1,2,3,5]') x 4), 'the upgraded site returns to the old version');
+	like(run($primary, qw(upgrade finish --force --timeout 120)), qr/^0 /, 'that is finished');
+	has_none($to, '... in both sites');
 	done_testing();
 	exit;
 }
