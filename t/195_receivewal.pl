@@ -1,5 +1,6 @@
 # pg_receivewal continues after a failover, even if the old primary completed a
-# WAL segment that no standby received.
+# WAL segment that no standby received.  PATRONI_TEST_LONG=1 also waits for the
+# limit of that hold.
 
 use strict;
 use warnings;
@@ -62,5 +63,20 @@ $new->wait_for_sql('SELECT NOT pg_is_in_recovery()');
 receive_from($new);
 $segment = complete_segment($new);
 ok($cluster->wait_for("it has $segment", sub { -e "$directory/$segment" }, or_undef => 1), 'it continues on the new primary');
+
+if ($ENV{PATRONI_TEST_LONG})
+{
+	$old->start;
+	$cluster->wait_until_streaming;
+	$cluster->wait_until_failover_ready;
+	$sender = $new->sql("SELECT pid FROM pg_stat_replication WHERE application_name = '$old->{name}'");
+	kill 'STOP', $sender;
+	for my $what ('a stalled standby delays a segment only for a while', 'and so the next one')
+	{
+		$segment = complete_segment($new);
+		ok($cluster->wait_for("it has $segment", sub { -e "$directory/$segment" }, or_undef => 1), $what);
+	}
+	kill 'CONT', $sender;
+}
 
 done_testing();

@@ -49,6 +49,7 @@
 #include "utils/timestamp.h"
 
 #include "base/clock.h"
+#include "backend/fence.h"
 #include "backend/next_primary.h"
 #include "backend/shared.h"
 #include "backend/synchronous.h"
@@ -57,6 +58,7 @@
 #define KEEPALIVE_MS		1000	/* a consumer that waits long shall not think that we are gone */
 #define STOP_WAIT_MS		200		/* standbys that are there need less */
 #define STOP_LOOK_MS		100		/* it costs the reading of a file */
+#define ARCHIVER_WAIT_MS	60000
 #define POSITION_AT			1		/* of both kinds of message: kind, position, ... */
 #define MESSAGE_MIN			17
 #define WAL_HEADER_BYTES	25 /* kind, start, end of WAL, time */
@@ -141,12 +143,30 @@ send_keepalive(void)
 	pfree(message.data);
 }
 
+/*
+ * A primary that keeps its lease while its standbys get nothing has the only copy of its WAL.
+ * An archiver then makes the second one, and pg_basebackup may be creating the missing standby.
+ */
+static bool
+has_archiver_waited_enough(void)
+{
+	static XLogRecPtr stalled_lsn;
+	static int64 stalled_ms;
+
+	if (stalled_ms == 0 || stalled_lsn != safe_lsn)
+	{
+		stalled_lsn = safe_lsn;
+		stalled_ms = clock_now_ms();
+	}
+	return clock_now_ms() - stalled_ms >= ARCHIVER_WAIT_MS && !fence_is_closed();
+}
+
 static void
 wait_until_safe(XLogRecPtr lsn, bool is_change)
 {
 	int64		told_ms = clock_now_ms();
 
-	while (is_beyond(lsn, is_change))
+	while (is_beyond(lsn, is_change) && (am_db_walsender || !has_archiver_waited_enough()))
 	{
 		(void) WaitLatch(NULL, WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, WAIT_MS, PG_WAIT_EXTENSION);
 		CHECK_FOR_INTERRUPTS();
