@@ -221,7 +221,10 @@ refuse_latest(RestorePart *coordinator, int number)
 				 "could be restored in part.",
 				 number);
 	if (suggest_point(coordinator, INT64_MAX, point, sizeof(point)))
-		error_hint(&error, "Use the newest restore point that all groups have: %s", point);
+		error_hint(&error,
+				   "Use --time with a time that the archives of all groups have passed, or the "
+				   "newest common restore point, which may be much older: %s",
+				   point);
 	else
 		error_hint(&error, "Use --time with a time that the archives of all groups have passed.");
 	return ctl_report(&error);
