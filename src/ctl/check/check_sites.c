@@ -55,8 +55,12 @@ compare_settings(Check *check, const SiteReport *own, const SiteReport *other)
 	/* a site that runs another release may not publish all of them */
 	json_object_foreach(here, name, value)
 	{
-		if (json_object_get(there, name) != NULL &&
-			!json_equal(value, json_object_get(there, name)))
+		if (json_object_get(there, name) == NULL || json_equal(value, json_object_get(there, name)))
+			continue;
+		if (strcmp(name, PASSWORDS_COMPARED) == 0)
+			check_found(check, CHECK_SITE_DIFFERS, remedy_for(name),
+						"%s differs between sites \"%s\" and \"%s\"", name, own->site, other->site);
+		else
 			check_found(check, CHECK_SITE_DIFFERS, remedy_for(name),
 						"%s is \"%s\" in site \"%s\", but \"%s\" in site \"%s\"", name,
 						text_of(here, name), own->site, text_of(there, name), other->site);
