@@ -45,7 +45,10 @@ sub follow
 	$run->('systemctl restart patroni_store@main', @members);
 	$run->('systemctl restart patroni_store@witness', @{ $option{witnesses} // [] });
 	$run->('systemctl reload', @members);
-	$run->('patroni_ctl resume', @members);
+	for my $host (@members)
+	{
+		$hosts->wait_for("host $host resumes, as step 7 says", sub { my ($seen) = @_; (${$seen} = join ' ', $hosts->try_on($host, $page->fetch($HEADING, 'patroni_ctl resume'))) =~ /^0 .*Success/s });
+	}
 	$hosts->on($_, $page->fetch($HEADING, 'PGBACKREST') =~ s/=PASSPHRASE/=$passphrases[0]/r) for @{ $option{backups} };
 	is_deeply([ $run->('patroni_ctl backup key', @members) ], \@passphrases, 'all members have their passphrase');
 	return $page->fetch($HEADING, 'patroni_ctl check');

@@ -570,7 +570,8 @@ forget_empty_group(Nodes *nodes)
 		return true;
 	if (!node_citus_forget(nodes->ctl, nodes->group, &error))
 		return ctl_report(&error);
-	printf("Removed Citus group %d.\n", nodes->group);
+	printf("Removed Citus group %d. Any backups of it remain, so do not reuse its number.\n",
+		   nodes->group);
 	return true;
 }
 
