@@ -54,6 +54,15 @@ make_stage() {
 	ln -s "$stage" "$work/stages/$1"
 }
 
+# add_newer_programs VERSION: give $stage the proxies and the pgBackRest that know that version.
+add_newer_programs() {
+	if [ "${1%%.*}" -gt "$default" ] && grep -qi 'pgbouncer\|haproxy\|pgbackrest\|^use MajorUpgrade' $files; then
+		"$here/newer-programs.sh" "$build/servers/tools/bin" pgbouncer:pgbouncer haproxy:haproxy pgbackrest:pgbackrest
+		[ ! -d "$build/servers/tools/bin" ] || cp -a "$build/servers/tools/bin/." "$stage/bin/"
+	fi
+	return 0
+}
+
 # need_stage VERSION: create the stage in which tests of that version run, unless it exists.
 need_stage() {
 	[ ! -e "$work/stages/$1" ] || return 0
@@ -70,11 +79,7 @@ need_stage() {
 		"$here/newer-programs.sh" "$build/servers/patroni-4" patroni
 		[ ! -d "$build/servers/patroni-4" ] || cp -r "$build/servers/patroni-4/root/usr/lib/python3/dist-packages" "$stage/patroni-4"
 	fi
-	if [ "${1%%.*}" -gt "$default" ] && grep -qi 'pgbouncer\|haproxy\|pgbackrest\|^use MajorUpgrade' $files; then
-		"$here/newer-programs.sh" "$build/servers/tools/bin" pgbouncer:pgbouncer haproxy:haproxy pgbackrest:pgbackrest
-		[ ! -d "$build/servers/tools/bin" ] || cp -a "$build/servers/tools/bin/." "$stage/bin/"
-	fi
-	return 0
+	add_newer_programs "$1"
 }
 
 # Without its server a test runs on the default one, and an upgrade is left out.
@@ -84,7 +89,10 @@ for label in "$@"; do
 	case $plain in *@*) version=${plain#*@} ;; *) version=$default ;; esac
 	if [ "$version" != "${version#*-}" ]; then
 		next=$work/stages/next-${version#*-}
-		[ -e "$next" ] || make_stage "${next##*/}" "${version#*-}" || continue
+		if [ ! -e "$next" ]; then
+			make_stage "${next##*/}" "${version#*-}" || continue
+			add_newer_programs "${version#*-}"
+		fi
 		version=${version%-*}
 		need_stage "$version" || continue
 	elif [ "$version" = "$default" ] || ! need_stage "$version"; then

@@ -55,18 +55,15 @@ sub install
 }
 
 # The new server, and a pgBackRest that knows it.
-sub boot
+sub install_next
 {
 	my ($host) = @_;
-	my $tools = $ENV{PATRONI_CTL} =~ s{/[^/]*$}{}r;
+	my $tools = $ENV{NEXT_BINDIR} =~ s{/pg/.*}{/bin}r;
 
-	$hosts->boot($host);
-	return if $host == $proxy;
 	$hosts->install_server($host, $ENV{NEXT_BINDIR});
-	return if -e $hosts->path($host, '/var/lib/tools');
 	$hosts->on($host, 'mkdir /var/lib/tools');
 	system('cp', '-a', "$tools/root", "$tools/pgbackrest", $hosts->path($host, '/var/lib/tools')) == 0 or die "could not copy pgBackRest\n";
-	return $hosts->on($host, 'rm -f /usr/bin/pgbackrest; install /dev/stdin /usr/bin/pgbackrest', input => qq{#!/bin/sh\nexec /var/lib/tools/pgbackrest "\$@"\n});
+	return $hosts->on($host, 'install /dev/stdin /usr/bin/pgbackrest.new && mv /usr/bin/pgbackrest.new /usr/bin/pgbackrest', input => qq{#!/bin/sh\nexec /var/lib/tools/pgbackrest "\$@"\n});
 }
 
 sub n_backups { return $hosts->on($proxy, "grep -c '^[0-9-]*F=' $backups || true") + 0; }
@@ -99,11 +96,11 @@ sub fail_over
 	$hosts->power_off($old);
 	lead_to("a site failover $when", $new, @expected);
 	has_backups($n + 1, '... and that site takes a backup');
-	boot($old);
+	$hosts->boot($old);
 	return is_ready($new, $old);
 }
 
-boot($_) for $north, $south, $proxy;
+$hosts->boot($_) for $north, $south, $proxy;
 $hosts->on($north, 'patroni_ctl setup --secure --scope demo --members 10.0.0.1 --clients 10.0.0.0/26 --force');
 $hosts->copy($north, '/etc/patroni_bgw/main.ca.crt', $proxy, '/root');
 soon('the first site has a primary', qr/\tLeader\trunning/, $north, 'patroni_ctl list -f tsv');
@@ -134,6 +131,7 @@ for my $host ($north, $south)
 	$hosts->on($host, 'patroni_ctl renew-certificate');
 }
 lead_to('at first', $north, '1', Hosts::major());
+has_backups(1, 'there is a backup');
 
 chomp(my $time = $hosts->on($proxy, "$psql -p 5000 -c 'SELECT clock_timestamp() FROM pg_sleep(1)'"));
 $hosts->on($proxy, "$psql -p 5000 -c 'INSERT INTO t VALUES (2)'");
@@ -142,6 +140,7 @@ like(run_on($north, "patroni_ctl restore --force --time '$time'"), qr/^0 .*Succe
 has_backups($n_before + 1, '... and a backup follows');
 fail_over('after the restore', $north, $south, '1', Hosts::major());
 
+install_next($_) for $north, $south;
 $hosts->on($proxy, "$psql -p 5000 -c 'INSERT INTO t VALUES (3)'");
 $n_before = n_backups();
 like(run_on($south, "patroni_ctl upgrade --force --timeout 120 --to $to"), qr/^0 (?!.*cloned).*Site "north" follows/s, 'one command upgrades both sites');
