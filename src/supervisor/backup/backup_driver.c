@@ -120,6 +120,16 @@ has_file(const Settings *settings, const char *name)
 	return access(backup_path(settings, name, path), F_OK) == 0;
 }
 
+static void
+make_file(const Settings *settings, const char *name)
+{
+	char path[PATH_MAX];
+	int fd = open(backup_path(settings, name, path), O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+
+	if (fd >= 0)
+		close(fd);
+}
+
 /* Invariant (3).  The key of a dead leader is gone before twice ttl has passed. */
 static void
 control_archive_access(const Supervisor *supervisor, const ClusterView *view)
@@ -130,15 +140,24 @@ control_archive_access(const Supervisor *supervisor, const ClusterView *view)
 	bool is_current =
 		(cluster_is_leader(view, settings->name) && !settings->is_standby_cluster) ||
 		(task == HA_TASK_NONE && self != NULL && strcmp(self->replication_state, "streaming") == 0);
+	/* a standby cluster gets no leader until a member has reached a consistent state */
+	bool has_upstream = view->has_leader || settings->is_standby_cluster;
 	char path[PATH_MAX];
 	bool is_wanted;
-	int fd;
 
-	if (is_current || !view->has_leader || !host_store_is_reachable(supervisor->host) ||
+	if (is_current || !has_upstream || !host_store_is_reachable(supervisor->host) ||
 		postmaster_pid(supervisor->postmaster) == 0)
 		driver.stalled_ms = 0;
 	else if (driver.stalled_ms == 0)
 		driver.stalled_ms = clock_now_ms();
+
+	/*
+	 * A site that was down for long may find the fork's segment only in the archive.  Without it,
+	 * recovery reads the one of its own timeline beyond the fork (XLogFileReadAnyTLI() in
+	 * xlogrecovery.c), and cannot continue.
+	 */
+	if (task == HA_TASK_REWIND && settings->is_standby_cluster)
+		make_file(settings, BACKUP_CLONED);
 	is_wanted =
 		!is_current &&
 		(task == HA_TASK_REWIND || settings->tags.nostream ||
@@ -150,11 +169,10 @@ control_archive_access(const Supervisor *supervisor, const ClusterView *view)
 		return;
 	if (postmaster_pid(supervisor->postmaster) == 0)
 		(void) unlink(backup_path(settings, BACKUP_READ_FAILURES, path));
-	backup_path(settings, BACKUP_READ_ARCHIVE, path);
-	if (is_wanted && (fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600)) >= 0)
-		close(fd);
-	if (!is_wanted && !has_file(settings, BACKUP_READ_FAILURES))
-		(void) unlink(path);
+	if (is_wanted)
+		make_file(settings, BACKUP_READ_ARCHIVE);
+	else if (!has_file(settings, BACKUP_READ_FAILURES))
+		(void) unlink(backup_path(settings, BACKUP_READ_ARCHIVE, path));
 }
 
 /* ProcessExited.  The agent prints one line for each event. */
