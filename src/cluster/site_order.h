@@ -13,6 +13,7 @@
  *      timeout_ms      for a member that gives no sign of life
  *      members         of the other site, which the operation waits for
  *      check           the fields of the record, or of a restore's plan, for that stage
+ *      former          in that stage, the order that returns if the operation goes no further
  *      restore, upgrade    likewise for the other stages; they stay for members that are down
  *      first           the member that gets the new data from the primary site
  *      reports         by "SITE/MEMBER": {state, message, beat, problems, notes}; "state" is

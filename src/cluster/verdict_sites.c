@@ -170,7 +170,9 @@ judge_standby_site(Findings *findings, const SiteReport *standby, const json_t *
 	if (!standby->is_streaming ||
 		(primary_status != NULL && !streams_to_other_site(primary_status)))
 		add(findings, REASON_SITE_NOT_FOLLOWING,
-			SEE_SITE ". If it lacks WAL that was removed: patroni_ctl site-rebuild",
+			is_superseded(findings->facts, standby) ? SEE_SITE
+													: SEE_SITE
+				". If it lacks WAL that was removed: patroni_ctl site-rebuild",
 			"site \"%s\" does not stream WAL from site \"%s\"", standby->site, lease->site);
 	if (is_superseded(findings->facts, standby))
 		add(findings, REASON_SITE_CANNOT_TAKE_OVER,

@@ -82,3 +82,12 @@ site_restore_confirm(void *context)
 
 	return site_step_confirm(&restore->loop);
 }
+
+/* See site_step_withdraw(). */
+StepResult
+site_restore_withdraw(void *context)
+{
+	Restore *restore = context;
+
+	return site_step_withdraw(&restore->loop);
+}

@@ -130,14 +130,19 @@ awaited_members(const PhaseLoop *loop)
 
 /* A new reference. */
 static json_t *
-new_order(const PhaseLoop *loop, const char *stage, const json_t *last)
+new_order(const PhaseLoop *loop, const char *stage, json_t *last)
 {
-	return json_pack(
+	json_t *former = has_text(last, "stage", "check") ? json_object_get(last, "former") : last;
+	json_t *order = json_pack(
 		"{s:s, s:s, s:s, s:s, s:I, s:I, s:o, s:O*, s:O*, s:{}}", "id", loop->record.id, "operation",
 		loop->record.operation, "site", witness->site, "stage", stage, "number",
 		(json_int_t) (strcmp(stage, "follow") == 0 ? witness->view.lease.number : 0), "timeout_ms",
 		(json_int_t) loop->record.timeout_ms, "members", awaited_members(loop), "restore",
 		json_object_get(last, "restore"), "upgrade", json_object_get(last, "upgrade"), "reports");
+
+	if (former != NULL && strcmp(stage, "check") == 0)
+		json_object_set(order, "former", former);
+	return order;
 }
 
 /*
@@ -166,6 +171,28 @@ site_step_order(PhaseLoop *loop, const char *stage, json_t *fields)
 	ok = json_equal(order, last) || site_order_swap(witness, order, loop->error);
 	json_decref(order);
 	json_decref(last);
+	return ok ? STEP_DONE : STEP_WAITS;
+}
+
+/*
+ * When an operation is undone: if the order has not got beyond a check, put back the one that the
+ * check has interrupted.  A member may still have to follow that.
+ */
+StepResult
+site_step_withdraw(PhaseLoop *loop)
+{
+	json_t *order;
+	json_t *former;
+	bool ok;
+
+	if (sites_of(loop) == NULL)
+		return STEP_DONE;
+	if (site_step_witness(loop) == NULL)
+		return STEP_WAITS;
+	order = site_order_read(witness);
+	former = json_object_get(order, "former");
+	ok = former == NULL || site_order_swap(witness, former, loop->error);
+	json_decref(order);
 	return ok ? STEP_DONE : STEP_WAITS;
 }
 
@@ -228,9 +255,14 @@ site_step_await(PhaseLoop *loop, const char *state)
 		if (has_text(report, "state", state) || has_text(report, "state", "done"))
 			continue;
 		result = STEP_WAITS;
-		error_set(loop->error, "%s: %s", who,
-				  report != NULL ? text_of(report, "message")
-								 : "it does not respond, or runs patroni_bgw 1.4 or earlier");
+		if (report != NULL)
+			error_set(loop->error, "%s: %s", who, text_of(report, "message"));
+		else
+			error_set(loop->error, "%s: it does not respond, or runs patroni_bgw 1.4 or earlier%s",
+					  who,
+					  has_text(order, "operation", "restore") || has_text(order, "stage", "finish")
+						  ? "; if that site is down, add --other-site-is-off"
+						  : "");
 	}
 	if (!has_text(order, "id", loop->record.id))
 	{

@@ -570,13 +570,17 @@ undo_pause(void *context)
 {
 	Upgrade *up = context;
 	json_t *status = read_key(up, "status");
+	StepResult result;
 
 	if (json_is_true(json_object_get(up->record, "primary_is_held")) &&
 		strcmp(view_of(up)->status.paused_leader, text_of(up->record, "primary")) == 0 &&
 		json_object_del(status, "paused_leader") == 0 &&
 		!agent_put_key(&up->agent, "status", status))
 		return written(up, false);
-	return has_paused_cluster(up) ? resume_cluster(up) : STEP_DONE;
+	result = has_paused_cluster(up) ? resume_cluster(up) : STEP_DONE;
+	return result == STEP_DONE && upgrade_is_named(up, up->record, "primary")
+			   ? site_step_withdraw(&up->loop)
+			   : result;
 }
 
 static StepResult
