@@ -396,9 +396,9 @@ step_resume(void *context)
 {
 	Restore *restore = context;
 
-	return restore->record.stays_paused || agent_set_pause(&restore->agent, false)
-			   ? STEP_DONE
-			   : restore_wait(restore, "could not resume the cluster");
+	if (!restore->record.stays_paused && !agent_set_pause(&restore->agent, false))
+		return restore_wait(restore, "could not resume the cluster");
+	return restore->is_restoring ? site_restore_withdraw(restore) : STEP_DONE;
 }
 
 /* clang-format off */
@@ -440,7 +440,8 @@ static const Phase phases[] = {
 	{ "resolve", PHASE_BEST_EFFORT, restore_step_resolve, step_clone, NULL,
 	  "resolving prepared transactions", .only_with = PHASE_GROUPS, .awaits_only_leader = true },
 
-	{ "withdraw", PHASE_BEST_EFFORT, NULL, NULL, NULL, .message = "ending the restore" },
+	{ "withdraw", PHASE_BEST_EFFORT, site_restore_withdraw, NULL, NULL,
+	  .message = "ending the restore" },
 
 	{ "return", PHASE_BEST_EFFORT, step_return, step_return, "resume",
 	  .message = "returning to the old data" },
