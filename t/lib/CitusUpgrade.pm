@@ -45,7 +45,8 @@ sub new
 	}
 	@{$self}{qw(from to)} = map { (PatroniCluster::run_command([ "$_/postgres", '--version' ]))[1] =~ /(\d+)/ } @ENV{qw(PG_BINDIR NEXT_BINDIR)};
 
-	my $citus = $self->{citus} = CitusCluster->new($name, dcs => { ttl => 40, loop_wait => 1, retry_timeout => 10 },
+	my $citus = $self->{citus} = CitusCluster->new($name,
+		dcs => { ttl => 40, loop_wait => 1, retry_timeout => 10, ignore_slots => [ { type => 'logical' } ] },
 		config => sub { $_[1]{citus}{databases} = [SECOND] });
 
 	$_->{first_directory} = $_->{data_directory} for $citus->nodes;

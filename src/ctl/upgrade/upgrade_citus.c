@@ -95,11 +95,14 @@ static const Obstacle rebalance = {
 static const Obstacle obstacles[] = {
 	{ "disable the event triggers that fire on replicas",
 	  "SELECT string_agg(evtname, ', ') FROM pg_event_trigger WHERE evtenabled IN ('A', 'R')" },
-	/* the tables of citus_prepare_pg_upgrade() would be changes that they have not consumed */
-	{ "with Citus, pg_upgrade cannot keep logical slots; drop",
+
+	/*
+	 * The tables of citus_prepare_pg_upgrade() are changes that a slot has not consumed.  If the
+	 * upgrade is undone, it would decode them, with the passwords of pg_dist_authinfo.
+	 */
+	{ "with Citus, drop the logical slots, even with --accept-slot-loss",
 	  "SELECT string_agg(slot_name, ', ') FROM pg_replication_slots WHERE database = "
-	  "current_database() AND NOT temporary AND current_setting('server_version_num')::int >= "
-	  "170000" },
+	  "current_database() AND NOT temporary" },
 	{ "drop the tables that an earlier citus_prepare_pg_upgrade() has left",
 	  "SELECT string_agg(oid::regclass::text, ', ') FROM pg_class WHERE relname ^@ 'pg_dist_' AND "
 	  "relkind = 'r' AND relnamespace = to_regnamespace('public')" },
