@@ -72,15 +72,20 @@ like(ctl($nodes[2], qw(backup list)), qr/^0 Group 0:.*Group 1:.*Group 2:.*all gr
 is(scalar(() = ctl($nodes[2], qw(backup list -f tsv)) =~ /\tfull\t/g), 1, '... but for programs only the own group, as before');
 like(ctl($nodes[2], qw(backup points -f tsv)), qr/^0 .*\t0,1\n.*^$point->{name}\t.*\t0,1,2\s/ms, '"backup points" reads all from the repository');
 
-my $release = hold_lock($nodes[1], 'pg_dist_transaction');
+# This holder has no process, so it is not noticed beforehand.
+$nodes[1]->sql(q{BEGIN; LOCK pg_dist_transaction IN ROW SHARE MODE; PREPARE TRANSACTION 'holder'}, database => 'citus');
 ok(wait_for_failure(qr/could not lock.*group 1/), 'an attempt gives up a lock that a worker does not grant');
 $ledger->wait_for_transfers(20);
 pass('... and distributed commits continue');
+$nodes[1]->sql(q{ROLLBACK PREPARED 'holder'}, database => 'citus');
+
+my $release = hold_lock($nodes[1], 'pg_dist_transaction');
+ok(wait_for_failure(qr/group 1: a long transaction of process \d+/), "no lock is requested behind a worker's long transaction");
 $release->();
 wait_for_point();
 
 $release = hold_lock($nodes[0], 'pg_dist_node');
-ok(wait_for_failure(qr/a long transaction of process \d+/), 'no lock is requested behind a long transaction');
+ok(wait_for_failure(qr/group 0: a long transaction of process \d+/), "... or the coordinator's");
 ok($citus->wait_for('the verdict', sub { reasons_of($nodes[0]) eq 'backup_overdue' }, every_ms => 1000), '... and the verdict reports a lasting failure');
 $release->();
 $ledger->stop;

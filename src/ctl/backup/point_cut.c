@@ -50,11 +50,18 @@ static const char workers_sql[] =
 	"SELECT (" NODES "), groupid, nodename, nodeport FROM (SELECT 0 AS groupid, '' AS nodename, "
 	"0 AS nodeport UNION ALL SELECT groupid, nodename, nodeport " PRIMARIES ") n ORDER BY groupid";
 
+/*
+ * The oldest transaction that would keep take_locks() waiting.  The second look excludes one that
+ * has locked pg_dist_transaction only for its commit.
+ */
 static const char long_holder_sql[] =
-	"SELECT pid FROM pg_locks JOIN pg_stat_activity USING (pid) WHERE database = datid AND "
-	"datname = current_database() AND mode <> 'AccessShareLock' AND relation IN "
-	"('pg_dist_node'::regclass, 'pg_dist_partition'::regclass) AND "
-	"xact_start < clock_timestamp() - interval '2s' ORDER BY xact_start LIMIT 1";
+	"SELECT pid FROM (SELECT pid, virtualtransaction FROM pg_locks JOIN pg_stat_activity USING "
+	"(pid) WHERE database = datid AND datname = current_database() AND mode <> 'AccessShareLock' "
+	"AND (relation = 'pg_dist_transaction'::regclass OR relation IN ('pg_dist_node'::regclass, "
+	"'pg_dist_partition'::regclass) AND 0 IN (SELECT groupid FROM pg_dist_local_group)) AND "
+	"xact_start < clock_timestamp() - interval '2s' ORDER BY xact_start LIMIT 1) oldest "
+	"WHERE CASE WHEN pg_sleep(0.5)::text = '' THEN "
+	"virtualtransaction IN (SELECT virtualtransaction FROM pg_locks) END";
 
 typedef enum Audience
 {
@@ -233,10 +240,11 @@ check_primaries(PointCut *cut, Error *error)
 	if (!run(cut, TO_ALL, long_holder_sql, FREE_STEP_MS, error))
 		return false;
 	for (CutSession *session = cut->sessions; session < cut->sessions + cut->count; session++)
-		if (session->group == CITUS_COORDINATOR && PQntuples(session->result) > 0)
+		if (PQntuples(session->result) > 0)
 		{
-			error_set(error, "a long transaction of process %s has locked the metadata of Citus",
-					  PQgetvalue(session->result, 0, 0));
+			error_set(error,
+					  "group %d: a long transaction of process %s has locked the metadata of Citus",
+					  session->group, PQgetvalue(session->result, 0, 0));
 			error_hint(error,
 					   "Wait for it to end. A rebalance holds such a lock during each move.");
 			return false;
