@@ -18,6 +18,7 @@ like($up->upgrade($up->to_new, '--keep', ($citus->group(0)->standbys)[0]{name}),
 if ($ENV{PATRONI_TEST_LONG})
 {
 	$worker->sql(q{SELECT pg_create_logical_replication_slot('changes', 'pgoutput')}, database => CitusUpgrade::SECOND);
+	$worker->sql(q{SET citus.enable_ddl_propagation = off; CREATE FUNCTION public.array_cat_agg() RETURNS int RETURN 1}, database => CitusUpgrade::SECOND);
 	$worker->sql(q{BEGIN; PREPARE TRANSACTION 'forgotten'}, database => CitusCluster::DATABASE);
 	$up->second_sql($_) for q{INSERT INTO pg_dist_background_job (state, job_type, description) VALUES ('running', 'rebalance', '')},
 	  q{SET citus.enable_ddl_propagation = off; SET session_replication_role = replica; CREATE VIEW sample AS SELECT any_value(tag) FROM audit};
@@ -25,10 +26,12 @@ if ($ENV{PATRONI_TEST_LONG})
 
 	like($found, qr/^1 .*Problem: $worker->{name}: commit or roll back the prepared transactions: forgotten/s, 'the check has the problems of a worker');
 	like($found, qr/Problem: $worker->{name}: database "second": with Citus, drop the logical slots.*: changes/, 'no slot may decode the saved metadata');
+	like($found, qr/Problem: $worker->{name}: database "second": rename the routines.*: public.array_cat_agg/, 'it names what citus_finish_pg_upgrade() fails for');
 	like($found, qr/Problem: \w+: database "second": wait for the end of the rebalance/, 'it finds a rebalance');
 	like($found, qr/Problem: \w+: could not save the metadata of Citus: database "second": .*any_value/, 'and what citus_prepare_pg_upgrade() cannot drop')
 	  if $up->{from} < 16;
 	$worker->sql(q{SELECT pg_drop_replication_slot('changes')});
+	$worker->sql('SET citus.enable_ddl_propagation = off; ALTER FUNCTION public.array_cat_agg RENAME TO other', database => CitusUpgrade::SECOND);
 	$worker->sql(q{ROLLBACK PREPARED 'forgotten'}, database => CitusCluster::DATABASE);
 	$up->second_sql($_) for 'DELETE FROM pg_dist_background_job',
 	  'SET citus.enable_ddl_propagation = off; SET session_replication_role = replica; DROP VIEW sample';

@@ -103,6 +103,10 @@ static const Obstacle obstacles[] = {
 	{ "with Citus, drop the logical slots, even with --accept-slot-loss",
 	  "SELECT string_agg(slot_name, ', ') FROM pg_replication_slots WHERE database = "
 	  "current_database() AND NOT temporary" },
+	/* citus_finish_pg_upgrade() looks up its own aggregate by the name alone */
+	{ "rename the routines that citus_finish_pg_upgrade() would mistake for its own",
+	  "SELECT string_agg(pronamespace::regnamespace || '.' || proname, ', ') FROM pg_proc WHERE "
+	  "proname = 'array_cat_agg' AND pronamespace <> 'pg_catalog'::regnamespace" },
 	{ "drop the tables that an earlier citus_prepare_pg_upgrade() has left",
 	  "SELECT string_agg(oid::regclass::text, ', ') FROM pg_class WHERE relname ^@ 'pg_dist_' AND "
 	  "relkind = 'r' AND relnamespace = to_regnamespace('public')" },
