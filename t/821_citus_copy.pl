@@ -127,6 +127,7 @@ like(restore(), qr/^1 .*whole database.*--schema/s, 'a whole database is refused
 $ledger->stop;
 $ledger->check('the transfers have continued');
 
+like(ctl($coordinator, qw(copy remove past.1)), qr/^2 .*omit the period and the group/s, "a worker's copy is not removed alone");
 like(ctl($coordinator, qw(copy remove)), qr/^0 /, 'the copy is removed');
 is(scalar copies(), 0, '... with those of the workers');
 

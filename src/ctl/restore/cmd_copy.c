@@ -177,6 +177,8 @@ read_arguments(const Ctl *ctl, const char *verb, const char *name, json_t *plan)
 
 	if (mistake != NULL)
 		return mistake;
+	if (ctl->is_citus && strchr(name, '.') != NULL)
+		return "Invalid name: omit the period and the group. Each command covers all groups.";
 	if (!is_sql_name(name) || name[0] == '-' || name[strspn(name, NAME_CHARACTERS)] != '\0')
 		return "Invalid name: expected 1 to 63 letters, digits, hyphens and underscores.";
 	if (!is_sql_name(database) ||
