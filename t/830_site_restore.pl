@@ -108,7 +108,7 @@ if ($is_long)
 	is(join('', $sites->rows_of($south->nodes)), '', 'that site does not serve the undone data');
 	is(scalar kept_on($_), 1, "... and $_->{name} leaves it in place") for $south->nodes;
 	like(ctl($standby, qw(site-failover --force --accept-data-loss)), qr/^1 .*data from before the last restore/s, '... and does not take over with it');
-	like(ctl($primary, qw(restore --force --name unknown)), qr/^1 .*the target is not in the WAL.*Nothing was changed/s, 'another restore ends early meanwhile');
+	like(ctl($primary, qw(restore --force --other-site-is-off --name unknown)), qr/^1 .*the target is not in the WAL.*Nothing was changed/s, 'another restore ends early meanwhile');
 	$sites->set_link(1);
 	$sites->wait_until_ready('north');
 	is(all_rows(), everywhere('[1]'), 'it follows when the link is back');
