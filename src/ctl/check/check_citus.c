@@ -255,7 +255,7 @@ compare_backups(Check *check, const CtlCluster *all)
 						"Citus group %d has no backups, so those of group %d cannot restore the "
 						"cluster",
 						all->groups[i].number, with->number);
-	if (with == &all->groups[0] &&
+	if (with != NULL && with == &all->groups[0] &&
 		json_object_get(json_object_get(with->config, "backup"), "point_interval") == NULL)
 		check_remark(check, CHECK_NO_RESTORE_POINTS, "To create them: patroni_ctl backup enable",
 					 "the coordinator creates no restore points for all groups");
