@@ -57,7 +57,7 @@ is($cluster->lost_writes, 0, 'nothing is lost');
 lose_etcd();
 $leader->wait_for_sql('SELECT pg_is_in_recovery()');
 $writer->stop;
-my ($query) = PatroniCluster::slurp('docs/recover.md') =~ /psql -c '(SELECT timeline_id.*?)'/ or die 'the page has no query';
+my ($query) = PatroniCluster::slurp('docs/recover.md') =~ /psql -c "(SELECT .*?)"/ or die 'the page has no query';
 my %has = map { $_->{name} => $_->sql($query) } $cluster->nodes;
 my ($most) = sort { $b cmp $a } values %has;
 is($has{ $leader->{name} }, $most, 'the page has a query that tells who has most') or diag(explain(\%has));
