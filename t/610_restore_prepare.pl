@@ -6,6 +6,7 @@ use strict;
 use warnings;
 
 use Backups qw(archive_segment ctl);
+use ManualPage;
 use PatroniCluster;
 use Restores qw(backed_up_cluster kept_on);
 use Test::More;
@@ -63,7 +64,8 @@ is($cluster->lost_writes, 0, '... and no acknowledged write is lost');
 my $segment = archive_segment($two);
 my $timeline = hex substr $segment, 0, 8;
 my ($archive) = glob "$cluster->{repository}/archive/*/*/" . substr $segment, 0, 16;
-my @undo = (qw(restore --force --latest --timeline), $timeline);
+my $page = ManualPage->new('docs/restore.md', 15);
+my (undef, @undo) = split ' ', $page->fetch('Undoing a restore', 'patroni_ctl') =~ s/\d+$/$timeline --force/r;
 $two->sql("SELECT pg_create_restore_point('point')");
 archive_segment($two);
 chmod 0550, $archive or die;
@@ -78,10 +80,8 @@ $output = ctl($two, @undo);
 like($output, qr/^1 .*the WAL continues.*--accept-data-loss.*Nothing was changed/s, 'the undo is refused');
 like($output, qr/last WAL archived at 2001/, '... and shows the last WAL of that timeline');
 my ($push) = $output =~ /run "(.*? archive-push) / or die $output;
-for my $ready (glob((kept_on($two))[-1] . '/pg_wal/archive_status/*.ready'))
-{
-	$two->sql("COPY (SELECT WHERE false) TO PROGRAM \$\$cd / && $push " . ($ready =~ s{archive_status/|\.ready$}{}gr) . '$$');
-}
+my $loop = $page->fetch('Undoing a restore', 'for f') =~ s/runuser .* archive-push/$push/r;
+$two->sql("COPY (SELECT WHERE false) TO PROGRAM \$\$cd / && wal=" . (kept_on($two))[-1] . "/pg_wal && $loop\$\$");
 like(ctl($two, @undo), qr/^0 .*Success.*To undo the restore/s, 'it succeeds after the command in the hint');
 is($two->sql("SELECT to_regclass('unarchived')"), 'unarchived', '... with the last commit');
 
