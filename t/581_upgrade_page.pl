@@ -18,7 +18,7 @@ my ($kept, $other) = $cluster->standbys;
 sub enter
 {
 	my ($heading, @more) = @_;
-	my (undef, @words) = split ' ', $page->fetch($heading, 'patroni_ctl') =~ s/18/$to/r =~ s/node3/$kept->{name}/r;
+	my (undef, @words) = split ' ', $page->fetch($heading, 'patroni_ctl') =~ s/18/$to/r =~ s/10\.0\.0\.3/$kept->{name}/r;
 
 	return $up->ctl(@words, @more);
 }
