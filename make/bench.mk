@@ -1,7 +1,7 @@
 # The benchmarks: docs/internals/benchmarks.md.  BENCH_OPTIONS: see bench/bench.pl --help.
 #
 #   make bench-prepare  install, download and build what "make bench" needs
-#   make bench          measure what the results lack for this build, and update that page; 45 minutes
+#   make bench          measure what the results lack for this build, and update that page; an hour
 #   make bench-report   only update the page from the results, and print the README's table
 #   make bench-all      "make bench" and further scenarios
 #   make bench-smoke    test the benchmark itself; the machine may be busy

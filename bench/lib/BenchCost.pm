@@ -69,8 +69,9 @@ sub watch
 	my @nodes = $cluster->nodes;
 	my @agents = grep { PatroniCluster::is_alive($_) } map { ($cluster->agent_pids($_), sessions($cluster, $_)) } @nodes;
 	my @all = map { $_->pids('all') } @nodes;
+	my @built_in = map { $cluster->store_pids($_) } @nodes;
 	my $requests = $cluster->store_requests;
-	my ($begin_us, $agents_us, $all_us) = (now_us(), spent_us(@agents), spent_us(@all));
+	my ($begin_us, $agents_us, $all_us, $built_in_us) = (now_us(), spent_us(@agents), spent_us(@all), spent_us(@built_in));
 
 	return sub {
 		my $node_us = (now_us() - $begin_us) * @nodes;
@@ -78,6 +79,7 @@ sub watch
 			node_cpu_percent => 100 * (spent_us(@all) - $all_us) / $node_us, agent_pss_mb => pss_kb(@agents) / 1024 / @nodes);
 
 		die "a process of an agent has exited\n" if grep { !PatroniCluster::is_alive($_) } @agents;
+		$result{dcs_cpu_percent} = 100 * (spent_us(@built_in) - $built_in_us) / $node_us if @built_in;
 		$result{requests_per_minute} = ($cluster->store_requests - $requests) / ($node_us / 60e6) if defined $requests;
 		return \%result;
 	};

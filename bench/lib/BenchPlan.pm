@@ -76,10 +76,10 @@ my @parts = (
 		on('floor', switchover => 15, postmaster => 15),
 		on('ours-setup', switchover => 15, postmaster => 100, dead => 3, host => 2),
 	],
-	throughput => [ step('ours-setup floor', { paths => 0 }, map { ($_ => 20) } qw(write-sync read connect write-async)) ],
+	throughput => [ step('ours-setup floor', { paths => 0 }, map { ($_ => 50) } qw(write-sync read connect write-async)) ],
 	idle => [ step('patroni-30 patroni-tuned ours-30 ours-setup', { paths => 0, load => '' }, idle => 1) ],
 	tuned => [
-		pools('patroni-hosts-tuned', switchover => 3, postmaster => 3, cut => 1, dead => 1),
+		pools('patroni-hosts-tuned', switchover => 3, postmaster => 3, cut => 3, dead => 3),
 		on('patroni-tuned', switchover => 3, postmaster => 3, host => 1, dead => 1),
 	],
 	fastest => [ map { on($_, switchover => 2, postmaster => 2, dead => 1) } qw(ours repmgr-fast auto_failover-fast) ],

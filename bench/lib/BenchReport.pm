@@ -246,10 +246,10 @@ sub idle
 
 	for my $series ($self->having('agent_cpu_percent'))
 	{
-		push @rows, [ $series->{cluster}, (map { median_of($series, $_, sub { sprintf '%.3f', @_ }) } qw(agent_cpu_percent node_cpu_percent)),
+		push @rows, [ $series->{cluster}, (map { median_of($series, $_, sub { sprintf '%.3f', @_ }) } qw(agent_cpu_percent node_cpu_percent dcs_cpu_percent)),
 			map { median_of($series, $_, sub { sprintf '%.0f', @_ }) } qw(agent_pss_mb requests_per_minute) ];
 	}
-	return table([ 'cluster', 'agent, % of a core', 'with its server', 'agent, MB (PSS)', 'DCS requests/minute' ], 1, @rows);
+	return table([ 'cluster', 'agent, % of a core', 'with its server', 'built-in DCS', 'agent, MB (PSS)', 'DCS requests/minute' ], 1, @rows);
 }
 
 sub failures
