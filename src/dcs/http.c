@@ -170,7 +170,8 @@ timer_callback(CURLM *multi, long timeout_ms, void *context)
 	Http	   *http = context;
 
 	(void) multi;
-	http->timer_due_ms = timeout_ms < 0 ? -1 : clock_now_ms() + timeout_ms;
+	/* "at once" must also be due for a caller that has read the clock a millisecond earlier */
+	http->timer_due_ms = timeout_ms > 0 ? clock_now_ms() + timeout_ms : timeout_ms;
 	return 0;
 }
 

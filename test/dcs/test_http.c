@@ -344,12 +344,29 @@ silent_name_server_holds_up_nobody(void **state)
 	assert_int_equal(WEXITSTATUS(status), GOOD);
 }
 
+/* A loop reads the clock before it starts a request, and must not sleep before that is sent. */
+static void
+new_request_is_due_at_once(void **state)
+{
+	HttpOutcome outcome;
+	HttpOptions options = { .url = "http://127.0.0.1/", .done = note_end, .context = &outcome };
+	int64_t before_ms = clock_now_ms() - 1;
+	Error error;
+
+	(void) state;
+	assert_true(http_open(&http, &error));
+	assert_non_null(http_start(http, &options));
+	assert_int_equal(http_timeout_ms(http, before_ms), 0);
+	http_close(http);
+}
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(callbacks_may_end_anything),
 		cmocka_unit_test(silent_name_server_holds_up_nobody),
+		cmocka_unit_test(new_request_is_due_at_once),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
