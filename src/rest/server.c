@@ -225,6 +225,26 @@ add_date(struct evbuffer *output)
 static void finish(Connection *connection);
 
 /*
+ * Write an answer that fits into one TLS record, and drain it if that succeeds.  libevent would
+ * wait for the next turn of the loop, and make a record of each part.  After a failure it repeats
+ * the call with the same bytes, as SSL_write(3) requires, and reports any error.
+ */
+static void
+write_tls_record(Connection *connection, struct evbuffer *answer)
+{
+	size_t length = evbuffer_get_length(answer);
+	const void *data = length <= SSL3_RT_MAX_PLAIN_LENGTH ? evbuffer_pullup(answer, -1) : NULL;
+	size_t written;
+
+	if (data == NULL || evbuffer_get_length(bufferevent_get_output(connection->buffer)) > 0)
+		return;
+	if (SSL_write_ex(connection->tls, data, length, &written) == 1)
+		evbuffer_drain(answer, written);
+	else
+		ERR_clear_error();
+}
+
+/*
  * Send the answer, which is taken over.  Mostly it fits into the socket at once:
  * then the connection may be gone when this returns.
  */
@@ -235,6 +255,8 @@ start_writing(Connection *connection, struct evbuffer *answer)
 	connection->state = CONNECTION_WRITING;
 	if (connection->tls == NULL)
 		(void) evbuffer_write(answer, bufferevent_getfd(connection->buffer));
+	else
+		write_tls_record(connection, answer);
 	if (evbuffer_get_length(answer) == 0)
 	{
 		evbuffer_free(answer);

@@ -12,6 +12,7 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <setjmp.h>
 #include <signal.h>
 #include <stdarg.h>
@@ -727,6 +728,69 @@ test_protect_config(void **state)
 	postgres.has_pending_restart = false;
 }
 
+/* Set the size of the send buffer at the server's end of this connection. */
+static void
+set_send_buffer(int client_fd, int bytes)
+{
+	struct sockaddr_in client = { 0 };
+	struct sockaddr_in peer = { 0 };
+	socklen_t length = sizeof(client);
+	int fd = 0;
+
+	assert_int_equal(getsockname(client_fd, (struct sockaddr *) &client, &length), 0);
+	while (getpeername(fd, (struct sockaddr *) &peer, &(socklen_t){ sizeof(peer) }) != 0 ||
+		   peer.sin_family != AF_INET || peer.sin_port != client.sin_port)
+		assert_true(++fd < FD_SETSIZE);
+	assert_int_equal(setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &bytes, sizeof(bytes)), 0);
+}
+
+/* The response that finds the socket full is completed when the client reads again. */
+static void
+test_full_socket(void **state)
+{
+	static const char request[] = "GET /patroni HTTP/1.1\r\nHost: x\r\n\r\n";
+	const int n_requests = 2000;
+	SSL_CTX *context = SSL_CTX_new(TLS_client_method());
+	SSL *ssl = SSL_new(context);
+	int64_t end_ms = clock_now_ms() + CLIENT_MS;
+	int n_responses = 0;
+	int fd;
+	int n;
+
+	(void) state;
+	assert_true(configure("server.crt", "server.key", NULL));
+	fd = client_connect();
+	assert_int_equal(setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){ 1 }, sizeof(int)), 0);
+	assert_int_equal(setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &(int){ 65536 }, sizeof(int)), 0);
+	SSL_set_fd(ssl, fd);
+	while ((n = SSL_connect(ssl)) != 1)
+		assert_true(is_waiting(ssl, n, end_ms));
+	ask_before(ssl, end_ms);
+	set_send_buffer(fd, 1);
+	for (int i = 0; i < n_requests; i++)
+	{
+		while ((n = SSL_write(ssl, request, (int) strlen(request))) <= 0)
+			assert_true(is_waiting(ssl, n, end_ms));
+		event_base_loop(base, EVLOOP_NONBLOCK);
+	}
+	set_send_buffer(fd, 65536);
+
+	/* each is one record; the requests after the delayed one are discarded */
+	while ((n = SSL_read(ssl, answer, (int) sizeof(answer))) > 0 || is_waiting(ssl, n, end_ms))
+	{
+		if (n <= 0)
+			continue;
+		assert_int_equal(strncmp(answer, "HTTP/1.", 7), 0);
+		assert_int_equal(answer[n - 1], '}');
+		n_responses++;
+	}
+	assert_int_equal(SSL_get_error(ssl, n), SSL_ERROR_ZERO_RETURN);
+	assert_in_range(n_responses, 2, n_requests - 1);
+	SSL_free(ssl);
+	SSL_CTX_free(context);
+	close(fd);
+}
+
 int
 main(void)
 {
@@ -741,6 +805,7 @@ main(void)
 		cmocka_unit_test_setup_teardown(test_nonsense, setup, teardown),
 		cmocka_unit_test_setup_teardown(test_plain_http_checks, setup, teardown),
 		cmocka_unit_test_setup_teardown(test_protect_config, setup, teardown),
+		cmocka_unit_test_setup_teardown(test_full_socket, setup, teardown),
 	};
 
 	return cmocka_run_group_tests(tests, setup_all, teardown_all);
