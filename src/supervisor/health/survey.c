@@ -50,6 +50,7 @@
 #define RESPONSE_MS		 2000
 #define CONFIRM_MS		 1500
 #define EXTERNAL_TTLS	 3
+#define CLOCKS_DIFFER_MS 2 /* by rounding, between the two clocks of this process */
 
 /* A busy leader may not know its state once; only so many such responses in a row count. */
 #define UNKNOWN_TIMES 3
@@ -71,6 +72,7 @@ struct Survey
 
 	ServerSurvey *servers;
 	int64_t servers_asked_ms;
+	DcsServers last_servers; /* the result of the previous round */
 	ServerSurvey *witness_servers;
 	int64_t witness_asked_ms;
 	uint64_t site_report_number; /* of the other site */
@@ -80,6 +82,7 @@ struct Survey
 	LeaderReport asked;	 /* the request that is running */
 	LeaderReport report; /* the last result; owns its status */
 	int64_t leader_asked_ms;
+	int64_t confirm_after_ms; /* counts from leader_asked_ms */
 	int64_t reported_ms;
 	int n_unknown;
 	PortProbe port;
@@ -305,13 +308,27 @@ ask_servers(Survey *survey, ServerSurvey *servers, int64_t *asked_ms, const Sett
 															: RESPONSE_MS);
 }
 
+/*
+ * The time until the next confirmation, at most CONFIRM_MS.  All members aim at the multiples of
+ * that on the wall clock, so that the leader's supervisor and worker wake up once for all of them.
+ */
+static int64_t
+confirmation_interval_ms(void)
+{
+	int64_t late_ms = (clock_wall_ms() + CLOCKS_DIFFER_MS) % CONFIRM_MS - CLOCKS_DIFFER_MS;
+
+	if (late_ms < 0)
+		return CONFIRM_MS;
+	return CONFIRM_MS - late_ms > HURRIED_EVERY_MS ? CONFIRM_MS - late_ms : HURRIED_EVERY_MS;
+}
+
 /* When a healthy verdict needs a new status of the leader; INT64_MAX for any other verdict. */
 static int64_t
 confirmation_due_ms(const Survey *survey)
 {
 	if (survey->step != STEP_IDLE || strcmp(text_of(survey->verdict, "verdict"), "healthy") != 0)
 		return INT64_MAX;
-	return survey->leader_asked_ms + CONFIRM_MS;
+	return survey->leader_asked_ms + survey->confirm_after_ms;
 }
 
 static void
@@ -324,6 +341,7 @@ start_requests(Survey *survey, int64_t now_ms)
 													   settings->loop_wait_ms, HURRIED_EVERY_MS)))
 	{
 		survey->leader_asked_ms = now_ms;
+		survey->confirm_after_ms = confirmation_interval_ms();
 		ask_leader(survey);
 	}
 	ask_servers(survey, survey->servers, &survey->servers_asked_ms, settings, now_ms);
@@ -568,6 +586,32 @@ survey_turn(Survey *survey)
 	arm_timer(survey, now_ms);
 }
 
+static bool
+dcs_servers_equal(const DcsServers *a, const DcsServers *b)
+{
+	if (a->is_checked != b->is_checked || a->count != b->count)
+		return false;
+	for (int i = 0; i < a->count; i++)
+		if (strcmp(a->items[i].name, b->items[i].name) != 0 ||
+			a->items[i].state != b->items[i].state ||
+			a->items[i].is_voter != b->items[i].is_voter ||
+			a->items[i].has_alarm != b->items[i].has_alarm)
+			return false;
+	return true;
+}
+
+/* A round of the servers has ended.  A verdict that depends on the time is still renewed. */
+static void
+take_servers(Survey *survey)
+{
+	const DcsServers *servers = server_survey_result(survey->servers);
+
+	if (!dcs_servers_equal(servers, &survey->last_servers) ||
+		clock_now_ms() >= survey->judged_ms + VERDICT_HEARTBEAT_MS)
+		survey->has_news = true;
+	survey->last_servers = *servers;
+}
+
 static void
 run_requests(evutil_socket_t fd, short what, void *arg)
 {
@@ -578,7 +622,8 @@ run_requests(evutil_socket_t fd, short what, void *arg)
 	(void) what;
 	peers_process(survey->peers, clock_now_ms());
 	http_process(survey->http, clock_now_ms());
-	survey->has_news |= was_running && !server_survey_is_running(survey->servers);
+	if (was_running && !server_survey_is_running(survey->servers))
+		take_servers(survey);
 }
 
 /* The latest verdict, borrowed until the next turn; NULL if there is none, or it is outdated. */
