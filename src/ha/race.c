@@ -86,6 +86,16 @@ has_leader_crashed(const HaNode *node)
 		   leader->state == MEMBER_START_FAILED;
 }
 
+/* Did this member stream from another standby?  The conditions are those of ha_upstream(). */
+static bool
+is_cascading(const HaNode *node, const Member *member)
+{
+	const Member *upstream = cluster_find_member(&node->view, member->tags.replicatefrom);
+
+	return upstream != NULL && upstream != member && upstream->state == MEMBER_RUNNING &&
+		   upstream->conn_url[0] != '\0' && strcmp(upstream->name, node->seen.last_leader) != 0;
+}
+
 /*
  * Is this a candidate that may still store WAL of a crashed primary?  A standby reports what its WAL
  * receiver has flushed.  The receiver first reads what is left in its socket, and flushes that
@@ -107,9 +117,7 @@ is_still_receiving(const HaNode *node, int index)
 		return false;
 	member = cluster_find_member(&node->view, race->asked[index]);
 	return member != NULL && ha_is_candidate(node, member) &&
-		   ha_race_willing(node, member->name) != NULL &&
-		   (cluster_find_member(&node->view, member->tags.replicatefrom) == NULL ||
-			strcmp(member->tags.replicatefrom, node->seen.last_leader) == 0);
+		   ha_race_willing(node, member->name) != NULL && !is_cascading(node, member);
 }
 
 /*
@@ -239,6 +247,8 @@ ha_peer_answered(HaNode *node, const HaPeer *peer)
 		/* a position is replaced only by a newer one */
 		if (peer->is_reachable || !answer->is_reachable)
 			*answer = *peer;
+		else if (peer->state != MEMBER_RUNNING && peer->state != MEMBER_STATE_UNKNOWN)
+			answer->is_streaming = false;
 		if (peer->is_streaming)
 			pause_ms =
 				ha_max(STREAM_ASK_MIN_MS,

@@ -1287,6 +1287,12 @@ stream_of_crashed_primary_is_awaited(void **state)
 	answer_from("node3", (Answer){ .position = END_OF_WAL + 1 });
 	expect_rule("better-placed");
 
+	/* the standby crashes too */
+	start_race_with_stream(crashed, "");
+	tick(5);
+	answer_from("node3", crashed);
+	expect_rule("race-for-lease");
+
 	/* a stream that does not end */
 	start_race_with_stream(crashed, "");
 	for (begun_ms = now; count(HA_ACQUIRE) == 0 && now < begun_ms + 5000;)
@@ -1318,6 +1324,9 @@ other_streams_are_not_awaited(void **state)
 	start_race_with_stream(crashed, ",\"tags\":{\"replicatefrom\":\"node1\"}");
 	expect_rule("race-for-lease");
 	start_race_with_stream(crashed, ",\"tags\":{\"replicatefrom\":\"node2\"}");
+	expect_rule("asking");
+	/* a tag that names the member itself has no effect */
+	start_race_with_stream(crashed, ",\"tags\":{\"replicatefrom\":\"node3\"}");
 	expect_rule("asking");
 }
 
