@@ -110,6 +110,19 @@ shared_worker_pid(void)
 }
 
 /*
+ * Set the worker's latch, if it runs.  Never fails, and takes no lock, which a stalled worker could
+ * hold.  If the worker has just exited, another process may wake up once without a reason.
+ */
+void
+shared_wake_worker(void)
+{
+	Latch *latch = *(Latch *volatile *) &shared->worker_latch;
+
+	if (latch != NULL)
+		SetLatch(latch);
+}
+
+/*
  * A palloc'ed copy of a current snapshot, or NULL when the worker has made
  * none yet.  *number and *taken_ms (CLOCK_BOOTTIME) say which one it is.
  */

@@ -113,6 +113,7 @@ extern bool patroni_is_attached(void);	/* in patroni_bgw.c; older releases lack 
 extern void shared_init(void);
 extern char *shared_snapshot(uint64 *number, int64 *taken_ms);	/* palloc'ed; NULL: none yet */
 extern pid_t shared_worker_pid(void);							/* 0: not running */
+extern void shared_wake_worker(void);
 extern char *shared_run_command(const char *kind, const char *arguments,
 								int64 timeout_ms);				/* palloc'ed result */
 

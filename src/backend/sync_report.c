@@ -52,16 +52,6 @@ assign_sync_generation(int value, void *extra)
 }
 
 static void
-wake_worker(PatroniShared *shared)
-{
-	pg_atomic_fetch_add_u32(&shared->sync.changes, 1);
-	LWLockAcquire(shared->lock, LW_SHARED);
-	if (shared->worker_latch != NULL)
-		SetLatch(shared->worker_latch);
-	LWLockRelease(shared->lock);
-}
-
-static void
 end_report(int code, Datum argument)
 {
 	PatroniShared *shared = patroni_shared_memory();
@@ -69,7 +59,8 @@ end_report(int code, Datum argument)
 
 	own_report = NULL;
 	pg_atomic_write_u32(&report->pid, 0);
-	wake_worker(shared);
+	pg_atomic_fetch_add_u32(&shared->sync.changes, 1);
+	shared_wake_worker();
 }
 
 /* A connection for replication begins: take an entry. */

@@ -36,21 +36,12 @@ worker_wakeup_init(void)
 	*find_rendezvous_variable(WORKER_WAKEUP_NAME) = wakeup;
 }
 
-static void
-wake_worker(PatroniShared *shared)
-{
-	LWLockAcquire(shared->lock, LW_SHARED);
-	if (shared->worker_latch != NULL)
-		SetLatch(shared->worker_latch);
-	LWLockRelease(shared->lock);
-}
-
 /* Before a transaction becomes durable.  Costs one load, except after a pause of the writes. */
 void
 worker_wakeup_for_commit(void)
 {
 	if (atomic_load(&wakeup->wants_commit) != 0 && atomic_exchange(&wakeup->wants_commit, 0) != 0)
-		wake_worker(patroni_shared_memory());
+		shared_wake_worker();
 }
 
 /* When the snapshot was taken; INT64_MAX if no worker would make another on request. */
@@ -81,7 +72,7 @@ worker_wakeup_for_snapshot(void)
 		return;
 	if (atomic_compare_exchange_strong(&wakeup->snapshot_wanted_ms, &wanted_ms, began_ms))
 		wanted_ms = began_ms;
-	wake_worker(shared);
+	shared_wake_worker();
 	while (snapshot_taken_ms(shared) <= began_ms - SNAPSHOT_EVERY_MS &&
 		   clock_now_ms() < wanted_ms + SNAPSHOT_WAIT_MS)
 	{
