@@ -161,7 +161,8 @@ extern bool restore_report_gap(Lsn end, Lsn minimum, Error *error);
 
 /* restore_fetch.c */
 extern bool restore_prepare(const Recovery *recovery, Error *error) MUST_CHECK;
-extern bool restore_unstage(const Settings *settings, Error *error) MUST_CHECK;
+extern bool restore_unstage(const Settings *settings, void (*tick)(void *context), void *context,
+							Error *error) MUST_CHECK;
 extern bool restore_fetch(const Recovery *recovery, Error *error) MUST_CHECK;
 extern bool restore_read_backup(const Settings *source, const char *const *words,
 								const PgBackRestWatch *watch, const char *label,

@@ -113,10 +113,22 @@ clear_directories(void *context, Error *error)
 		!json_is_false(json_object_get(restore->record.keeps, restore->name)), error);
 }
 
+/* Keeps the error of a step that cleans up after its failure. */
 static void
 tick(void *context)
 {
-	(void) phase_loop_tick(&((Restore *) context)->loop);
+	Restore *restore = context;
+	Error error = restore->error;
+
+	(void) phase_loop_tick(&restore->loop);
+	restore->error = error;
+}
+
+/* As restore_unstage(), with signs of life.  It accesses the DCS; see restore_view(). */
+bool
+restore_remove_stage(Restore *restore, Error *error)
+{
+	return restore_unstage(&restore->agent.settings, tick, restore, error);
 }
 
 /*
@@ -199,7 +211,7 @@ catch_up(void *context)
 
 	if (is_restore(restore) && record->is_running)
 		return restore_wait(restore, "phase \"%s\" is unknown to this version", record->phase);
-	if (!restore_unstage(&restore->agent.settings, &restore->error))
+	if (!restore_remove_stage(restore, &restore->error))
 		(void) ctl_report(&restore->error);
 	return is_restore(restore) && strcmp(record->state, "done") == 0
 			   ? restore_release_for_clone(restore)

@@ -72,6 +72,7 @@ extern StepResult restore_update(Restore *restore, json_t *patch, StepResult res
 extern bool restore_show_progress(void *context, const char *text);
 extern bool restore_stop_now(Restore *restore);
 extern bool restore_clear_directories(Restore *restore);
+extern bool restore_remove_stage(Restore *restore, Error *error);
 extern StepResult restore_release_with_old_data(Restore *restore);
 extern StepResult restore_release_for_clone(Restore *restore);
 

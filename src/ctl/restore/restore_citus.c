@@ -15,6 +15,7 @@
  */
 #include "ctl/restore/restore.h"
 
+#include <poll.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -24,6 +25,7 @@
 #include "postgres/session.h"
 
 #define PRELOAD "shared_preload_libraries"
+#define POLL_MS 1000
 
 /*
  * The triggers are functions of Citus.  The lock waits for a prepared transaction that has added a
@@ -94,9 +96,31 @@ is_foreign(const json_t *plan)
 	return json_is_true(json_object_get(plan, "is_detached")) || restore_isolates(plan);
 }
 
+/* DROP DATABASE removes the files and waits for a checkpoint, longer than a member may be silent. */
+static bool
+run_with_progress(const Recovery *recovery, PGconn *conn, const char *sql, Error *error)
+{
+	PGresult *result;
+	bool ok = false;
+
+	if (!PQsendQuery(conn, sql))
+		return session_error(conn, error);
+	while (PQconsumeInput(conn) && PQisBusy(conn))
+		if (poll(&(struct pollfd){ .fd = PQsocket(conn), .events = POLLIN }, 1, POLL_MS) == 0 &&
+			!recovery->progress(recovery->context, "adapting the databases of Citus"))
+			return error_set(error, "the recovery was canceled");
+	while ((result = PQgetResult(conn)) != NULL)
+	{
+		ok = PQresultStatus(result) == PGRES_COMMAND_OK;
+		PQclear(result);
+	}
+	return ok || session_error(conn, error);
+}
+
 /* Run a statement in which %I stands for the database. */
 static bool
-run_for_database(PGconn *conn, const char *format, const char *database, Error *error)
+run_for_database(const Recovery *recovery, PGconn *conn, const char *format, const char *database,
+				 Error *error)
 {
 	char query[128];
 	PGresult *result;
@@ -104,7 +128,7 @@ run_for_database(PGconn *conn, const char *format, const char *database, Error *
 
 	snprintf(query, sizeof(query), "SELECT pg_catalog.format('%s', $1::text)", format);
 	result = local_server_query(conn, query, database, error);
-	ok = result != NULL && local_server_run(conn, PQgetvalue(result, 0, 0), NULL, error);
+	ok = result != NULL && run_with_progress(recovery, conn, PQgetvalue(result, 0, 0), error);
 	PQclear(result);
 	return ok;
 }
@@ -201,10 +225,12 @@ rewrite_databases(const Recovery *recovery, PGconn *conn, Error *error)
 		if (!is_listed(recovery->settings, name) && !is_foreign(recovery->plan))
 			continue;
 		ok = ((is_open ||
-			   run_for_database(conn, "ALTER DATABASE %I ALLOW_CONNECTIONS true", name, error)) &&
+			   run_for_database(recovery, conn, "ALTER DATABASE %I ALLOW_CONNECTIONS true", name,
+								error)) &&
 			  rewrite_database(recovery, conn, name, error) &&
 			  (is_open ||
-			   run_for_database(conn, "ALTER DATABASE %I ALLOW_CONNECTIONS false", name, error))) ||
+			   run_for_database(recovery, conn, "ALTER DATABASE %I ALLOW_CONNECTIONS false", name,
+								error))) ||
 			 error_wrap(error, "could not adapt the Citus metadata of database \"%s\"", name);
 	}
 	PQclear(result);
@@ -213,14 +239,16 @@ rewrite_databases(const Recovery *recovery, PGconn *conn, Error *error)
 
 /* The supervisor creates Citus in it.  As in a new group, our extension comes first. */
 static bool
-empty_database(const Settings *settings, PGconn *server, const char *name, Error *error)
+empty_database(const Recovery *recovery, PGconn *server, const char *name, Error *error)
 {
+	const Settings *settings = recovery->settings;
 	PGconn *conn = NULL;
-	bool ok = run_for_database(server, "DROP DATABASE IF EXISTS %I (FORCE)", name, error) &&
-			  run_for_database(server, "CREATE DATABASE %I", name, error) &&
-			  (strcmp(name, settings->database[0] != '\0' ? settings->database : "postgres") != 0 ||
-			   ((conn = session_open_database(server, name, error)) != NULL &&
-				local_server_run(conn, "CREATE EXTENSION IF NOT EXISTS patroni_bgw", NULL, error)));
+	bool ok =
+		run_for_database(recovery, server, "DROP DATABASE IF EXISTS %I (FORCE)", name, error) &&
+		run_for_database(recovery, server, "CREATE DATABASE %I", name, error) &&
+		(strcmp(name, settings->database[0] != '\0' ? settings->database : "postgres") != 0 ||
+		 ((conn = session_open_database(server, name, error)) != NULL &&
+		  local_server_run(conn, "CREATE EXTENSION IF NOT EXISTS patroni_bgw", NULL, error)));
 
 	PQfinish(conn);
 	return ok || error_wrap(error, "could not empty database \"%s\"", name);
@@ -242,7 +270,7 @@ restore_citus(const Recovery *recovery, PGconn *conn, Error *error)
 	server = session_open_database(conn, "template1", error);
 	ok = server != NULL && scratch_roll_back_prepared(server, error);
 	for (int i = 0; ok && i < settings->citus.n_databases; i++)
-		ok = empty_database(settings, server, settings->citus.databases[i], error);
+		ok = empty_database(recovery, server, settings->citus.databases[i], error);
 	ok = ok && rewrite_databases(recovery, server, error);
 	PQfinish(server);
 	return ok;

@@ -30,6 +30,7 @@
 #include "postgres/tablespace/data_gaps.h"
 #include "postgres/replace/data_swap.h"
 #include "postgres/postgres_dir.h"
+#include "postgres/program.h"
 #include "postgres/replace/removal_guard.h"
 
 #define STAGED "patroni-staged"
@@ -52,6 +53,14 @@ typedef struct Fetch
 	bool is_staging;
 	const char *crowded; /* the place whose file system is about to be full */
 } Fetch;
+
+typedef struct Removal
+{
+	const Settings *settings;
+	Stage stage;
+	void (*tick)(void *context);
+	void *context;
+} Removal;
 
 static bool
 find_stage(const Settings *settings, Stage *stage, Error *error)
@@ -165,28 +174,68 @@ mark_incomplete(const Stage *stage, Error *error)
 		   error_set(error, "could not remove file \"%s\": %s", stage->complete, strerror(errno));
 }
 
-/* Remove what restore_prepare() has left on this member, if anything.  False: see "error". */
-bool
-restore_unstage(const Settings *settings, Error *error)
+static bool
+remove_stage(void *context, Error *error)
 {
+	const Removal *removal = context;
+	const Settings *settings = removal->settings;
+	const Stage *stage = &removal->stage;
 	DataLinks links = { 0 };
-	Stage stage;
-	bool ok = find_stage(settings, &stage, error) && mark_incomplete(&stage, error) &&
-			  (access(stage.data, F_OK) != 0 || data_links_look(stage.data, &links, error));
+	bool ok = mark_incomplete(stage, error) &&
+			  (access(stage->data, F_OK) != 0 || data_links_look(stage->data, &links, error));
 
 	for (int i = 0; ok && i < links.count; i++)
 		if (is_staged_tablespace(&links.items[i]))
 			ok = remove_unused(settings, links.items[i].target, error);
 	data_links_free(&links);
-	return ok && remove_unused(settings, stage.directory, error);
+	return ok && remove_unused(settings, stage->directory, error);
+}
+
+static void
+tick_removal(void *context)
+{
+	const Removal *removal = context;
+
+	removal->tick(removal->context);
+}
+
+/*
+ * Remove what restore_prepare() has left on this member, if anything.  That can take longer than a
+ * member may be silent, so "tick" is called meanwhile.  Blocks.  False: see "error".
+ */
+bool
+restore_unstage(const Settings *settings, void (*tick)(void *context), void *context, Error *error)
+{
+	Removal removal = { .settings = settings, .tick = tick, .context = context };
+
+	return find_stage(settings, &removal.stage, error) &&
+		   ((access(removal.stage.directory, F_OK) != 0 && errno == ENOENT) ||
+			program_call(remove_stage, tick_removal, &removal, error));
+}
+
+/* A removal is completed even if the restore is canceled. */
+static void
+report_removal(void *context)
+{
+	const Recovery *recovery = context;
+
+	(void) recovery->progress(recovery->context, "removing the staged backup");
+}
+
+static bool
+unstage(const Recovery *recovery, Error *error)
+{
+	return restore_unstage(recovery->settings, report_removal, (void *) recovery, error);
 }
 
 /* "source" shares its memory with "settings", and has its pgbackrest.conf in the empty stage. */
 static bool
-create_stage(const Settings *settings, Stage *stage, Settings *source, Error *error)
+create_stage(const Recovery *recovery, Stage *stage, Settings *source, Error *error)
 {
+	const Settings *settings = recovery->settings;
+
 	*source = *settings;
-	return find_stage(settings, stage, error) && restore_unstage(settings, error) &&
+	return find_stage(settings, stage, error) && unstage(recovery, error) &&
 		   path_join(source->pgpass, sizeof(source->pgpass), stage->directory, "pgpass") &&
 		   (mkdir(stage->directory, 0700) == 0 ||
 			error_set(error, "could not create directory \"%s\": %s", stage->directory,
@@ -248,7 +297,7 @@ stage_backup(const Recovery *recovery, Settings *source, Error *error)
 	bool ok;
 
 	json_object_del(recovery->plan, "is_staged");
-	if (!create_stage(settings, &stage, source, error))
+	if (!create_stage(recovery, &stage, source, error))
 		return false;
 	if (!restore_files_can_keep(settings, recovery->plan, NULL))
 		return true;
@@ -273,7 +322,7 @@ find_and_stage(const Recovery *recovery, Settings *source, Error *error)
 	Stage stage;
 
 	if (restore_is_same_system(recovery->settings->data_dir, plan))
-		return create_stage(recovery->settings, &stage, source, error) &&
+		return create_stage(recovery, &stage, source, error) &&
 			   restore_find_target(recovery, source, true, error) &&
 			   stage_backup(recovery, source, error);
 	if (!stage_backup(recovery, source, error))
@@ -362,8 +411,8 @@ restore_fetch(const Recovery *recovery, Error *error)
 	/* the three files describe the member that was backed up */
 	ok = find_stage(settings, &stage, error) &&
 		 (access(stage.complete, F_OK) == 0
-			  ? move_in(&stage, directory, error) && restore_unstage(settings, error)
-			  : restore_unstage(settings, error) && run_pgbackrest(&fetch, settings, error)) &&
+			  ? move_in(&stage, directory, error) && unstage(recovery, error)
+			  : unstage(recovery, error) && run_pgbackrest(&fetch, settings, error)) &&
 		 restore_link_wal(directory, text_of(fetch.places, DATA_LINK_WAL), error) &&
 		 data_files_empty(directory, ARCHIVE_STATE_FILE, error) &&
 		 data_files_empty(directory, CONF_SYNC_FILE, error) &&

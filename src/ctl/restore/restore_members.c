@@ -118,7 +118,7 @@ check_member(Restore *restore, bool *keeps)
 {
 	const RestoreRecord *record = &restore->record;
 	const Settings *settings = &restore->agent.settings;
-	const ClusterView *view = restore_view(restore);
+	const ClusterView *view;
 	Error *error = &restore->error;
 	char copy[sizeof(settings->data_dir)];
 	const char *parent = dirname(memcpy(copy, settings->data_dir, sizeof(copy)));
@@ -127,12 +127,13 @@ check_member(Restore *restore, bool *keeps)
 		return error_set(error, "directory \"%s\" must be writable for the owner of the data",
 						 parent);
 	if (!record->is_prepared && (!restore_check_version(settings, record->plan, error) ||
-								 !restore_unstage(settings, error)))
+								 !restore_remove_stage(restore, error)))
 		return false;
 	*keeps = (restore->is_restoring && record->is_staged) ||
 			 restore_files_can_keep(settings, record->plan, error);
 	if (*keeps)
 		return true;
+	view = restore_view(restore);
 	if (!record->may_discard)
 		error_hint(error, "Correct that, or add --discard-old-data.");
 	else if (restore->is_restoring && cluster_is_leader(view, restore->name) && view->n_members > 1)
@@ -216,6 +217,8 @@ restore_step_check(void *context)
 				STEP_WAITS);
 		if (!check_member(restore, &keeps))
 			return restore_fail(restore);
+		/* the removal of a staged backup may have taken longer than the timeout */
+		restore->loop.phase_ms = clock_now_ms();
 		return restore_update(restore, json_pack("{s:{s:b}}", "keeps", restore->name, keeps),
 							  STEP_WAITS);
 	}

@@ -131,7 +131,7 @@ step_prepare(void *context)
 	recovery = begin_recovery(restore, &settings);
 	if (load_settings(restore, &settings) && restore_prepare(&recovery, &restore->error))
 		patch = patch_after_prepare(restore, &recovery);
-	else if (!restore_unstage(&restore->agent.settings, &cleanup))
+	else if (!restore_remove_stage(restore, &cleanup))
 		(void) ctl_report(&cleanup);
 	return end_recovery(restore, &recovery, &settings, patch);
 }
