@@ -167,6 +167,21 @@ say_standby(const HaNode *node, SiteVerdict *verdict)
 		lease->site);
 }
 
+/* After an upgrade, site-rebuild would clone the primary site with the programs of another version. */
+static void
+say_superseded(const HaNode *node, SiteVerdict *verdict)
+{
+	bool is_same_system =
+		node->postgres.system_identifier == node->site.witness.lease.system_identifier;
+
+	ha_site_say(verdict, true, "site-superseded",
+				"this member has data from before the last restore or upgrade of the primary site, "
+				"and waits for its replacement%s",
+				is_same_system
+					? "; if that does not begin, run in this site: patroni_ctl site-rebuild"
+					: "");
+}
+
 /* Say what this site does, as this member sees it. */
 void
 ha_site_verdict(const HaNode *node, SiteVerdict *verdict)
@@ -180,9 +195,7 @@ ha_site_verdict(const HaNode *node, SiteVerdict *verdict)
 					"section, or run: patroni_ctl site-leave",
 					site->mirror.site);
 	else if (site->is_superseded)
-		ha_site_say(verdict, true, "site-superseded",
-					"this member has data from before the last restore or upgrade of the primary "
-					"site, and waits for its replacement");
+		say_superseded(node, verdict);
 	else if (site->is_silent)
 		ha_site_say(verdict, true, "witness-unreachable", "the witness DCS is unreachable");
 	else if (site->standing == SITE_UNKNOWN)
