@@ -38,15 +38,15 @@ $cluster->wait_until_replayed;
 
 like($up->ctl(qw(upgrade --force --to), $to, '--keep', $leader->{name}), qr/^1 .*not a standby/s, 'the primary cannot be kept');
 like($up->ctl(qw(upgrade back --force)), qr/^1 .*no standby was kept/s, 'there is nothing to go back to');
-for ([ qq(citus: {group: 0, database: postgres}\nmultisite: {name: east}), 'a Citus cluster with two sites' ],
-	[ 'kubernetes: {labels: {app: demo}}', 'a cluster on Kubernetes' ])
+for ([ qq(citus: {group: 0, database: postgres}\nmultisite: {name: east}), 'a Citus cluster with two sites', 'manual-upgrade' ],
+	[ 'kubernetes: {labels: {app: demo}}', 'a cluster on Kubernetes', 'pg_dump' ])
 {
-	my ($section, $kind) = @$_;
+	my ($section, $kind, $hint) = @$_;
 	my $file = "$cluster->{base}/other.yml";
 
 	PatroniCluster::spew($file, "$section\n" . PatroniCluster::slurp($leader->{yaml}));
 	like(join(' ', PatroniCluster::run_command([ qw(patroni_ctl -c), $file, qw(upgrade --force --to), $to ])),
-		qr/^1 .*cannot upgrade $kind.*manual-upgrade/s, "$kind is refused");
+		qr/^1 .*cannot upgrade $kind.*$hint/s, "$kind is refused");
 }
 $leader->sql("BEGIN; PREPARE TRANSACTION 'open'");
 like($up->ctl(qw(upgrade --force --to 98)), qr/^1 (?=.*prepared transactions: open)(.*Problem: [^\n]*install postgresql-98){3}/s,

@@ -64,14 +64,15 @@ configuration_allows(Rotate *rotate)
 		ctl->values[OPTION_DCS_URL] != NULL)
 		return refuse(rotate, "without the configuration of a member",
 					  "Run this command on a member, as root or postgres.");
+	if (json_object_get(ctl->document, "kubernetes") != NULL)
+		return refuse(rotate, "in Kubernetes, because a pod does not keep its files",
+					  "There is no tested procedure for changing them by hand either.");
 	if (ctl->is_citus)
 		return refuse(rotate, "of a Citus cluster, because the other groups would not get them",
 					  MANUAL_HINT);
 	if (json_object_get(ctl->document, "multisite") != NULL)
 		return refuse(rotate, "with two sites, because the other site would not get them",
 					  MANUAL_HINT);
-	if (json_object_get(ctl->document, "kubernetes") != NULL)
-		return refuse(rotate, "in Kubernetes, because a pod does not keep its files", MANUAL_HINT);
 	return true;
 }
 

@@ -76,17 +76,20 @@ static bool
 is_supported(const Request *request)
 {
 	const json_t *document = request->ctl->document;
-	const char *reason = NULL;
 
+	if (json_object_get(document, "kubernetes") != NULL)
+		return refuse(
+			"cannot upgrade a cluster on Kubernetes: the image of a pod determines its version",
+			"Create a cluster with the new version, and move the data with pg_dump or logical "
+			"replication.");
 	if (request->ctl->is_citus && json_object_get(document, "multisite") != NULL)
-		reason = "cannot upgrade a Citus cluster with two sites";
-	else if (json_object_get(document, "kubernetes") != NULL)
-		reason =
-			"cannot upgrade a cluster on Kubernetes: the image of a pod determines its version";
-	else if (request->group != NULL && request->group->view.site_json == NULL &&
-			 group_is_standby_cluster(request->group))
-		reason = "cannot upgrade a standby cluster: it must have the version of its source";
-	return reason == NULL || refuse(reason, "See docs/reference/manual-upgrade.md.");
+		return refuse("cannot upgrade a Citus cluster with two sites",
+					  "See docs/reference/manual-upgrade.md.");
+	if (request->group != NULL && request->group->view.site_json == NULL &&
+		group_is_standby_cluster(request->group))
+		return refuse("cannot upgrade a standby cluster: it must have the version of its source",
+					  "Upgrade its source, and create the standby cluster again.");
+	return true;
 }
 
 static bool
