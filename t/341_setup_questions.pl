@@ -118,6 +118,8 @@ for my $case (
 
 	like(setup('none', '', qw(--force --secure --members 127.0.0.1), @options), qr/^1 .*$message/s, "refused: @options");
 }
+like(setup('none', '', qw(--force --members 127.0.0.1 --preload pg_prewarm --preload=auto_explain)), qr/^2 .*once.*--preload pg_prewarm,auto_explain$/ms,
+	'a second --preload does not replace the first');
 is(files('none'), '', 'no file is left');
 like(setup('typo', '', qw(--force --members 127.0.0.1 --preload pg_prewam)), qr/^1 .*library "pg_prewam" is not installed/s, 'a missing library is refused');
 like(setup('typo', '', qw(--force --members 127.0.0.1 --locale POSIX --preload), 'pg_prewarm, pg_stat_statements'), qr/^0 .*Locale: +POSIX/s,

@@ -330,6 +330,9 @@ take_value(Ctl *ctl, const CtlOption *option, const char *value)
 	}
 	if (option->choices != NULL && (status = check_choice(ctl, option, value)) >= 0)
 		return status;
+	if (option->id == OPTION_PRELOAD && ctl->values[option->id] != NULL)
+		return ctl_usage_error(ctl, "Give '--preload' once, with all libraries: --preload %s,%s",
+							   ctl->values[option->id], value);
 	ctl->values[option->id] = value;
 	if (option->is_repeatable)
 	{
