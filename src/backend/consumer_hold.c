@@ -53,6 +53,7 @@
 #include "backend/next_primary.h"
 #include "backend/shared.h"
 #include "backend/synchronous.h"
+#include "backend/wal_sent.h"
 
 #define WAIT_MS				1
 #define KEEPALIVE_MS		1000	/* a consumer that waits long shall not think that we are gone */
@@ -61,7 +62,6 @@
 #define ARCHIVER_WAIT_MS	60000
 #define POSITION_AT			1		/* of both kinds of message: kind, position, ... */
 #define MESSAGE_MIN			17
-#define WAL_HEADER_BYTES	25 /* kind, start, end of WAL, time */
 
 bool		consumer_hold_is_enabled;
 
@@ -232,10 +232,10 @@ is_wal_archiver(void)
 static void
 put_physical_message(char type, const char *message, size_t length)
 {
-	if (type == 'd' && length > WAL_HEADER_BYTES && message[0] == 'w')
+	if (type == 'd' && length > XLOG_DATA_HEADER_BYTES && message[0] == 'w')
 	{
 		XLogRecPtr start = position_of(message);
-		XLogRecPtr end = start + (length - WAL_HEADER_BYTES);
+		XLogRecPtr end = start + (length - XLOG_DATA_HEADER_BYTES);
 		XLogRecPtr boundary = end - end % wal_segment_size;
 
 		if (boundary > start && is_wal_archiver())

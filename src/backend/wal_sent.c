@@ -59,10 +59,9 @@
 #include "backend/shared.h"
 #include "backend/stop_patience.h"
 
-/* An XLogData message: kind, start of the data, end of the WAL, time; then the data. */
+/* The kinds of an XLogData message, and of the message that contains it. */
 #define MESSAGE_COPY_DATA		'd'
 #define COPY_XLOG_DATA			'w'
-#define XLOG_DATA_HEADER_BYTES	(1 + 3 * sizeof(uint64))
 
 int			wal_send_wait_ms = 100;
 

@@ -14,6 +14,9 @@
 
 #include "access/xlogdefs.h"
 
+/* An XLogData message: kind, start of the data, end of the WAL, time; then the data. */
+#define XLOG_DATA_HEADER_BYTES (1 + 3 * sizeof(uint64))
+
 /* GUC patroni.wal_send_wait, in ms; 0 = off. */
 #define WAL_SEND_WAIT_MAX_MS	10000
 extern int	wal_send_wait_ms;

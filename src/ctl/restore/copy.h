@@ -56,6 +56,7 @@ extern void copy_close(Copy *copy);
 extern bool copy_lock(Copy *copy, bool waits);
 extern bool copy_is_locked(const Copy *copy);
 extern pid_t copy_postmaster(const Copy *copy);
+extern bool copy_stop_and_lock(Copy *copy);
 extern const char *copy_host(const Copy *copy, char host[PATH_MAX]);
 extern const char *copy_conninfo(const char *database, char conninfo[COPY_CONNINFO_MAX]);
 extern bool copy_note(Copy *copy, const char *key, const char *text, Error *error) MUST_CHECK;

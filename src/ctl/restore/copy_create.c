@@ -517,11 +517,10 @@ join_groups(Sequel *sequel, Copy *copy, Error *error)
 static bool
 give_up(Sequel *sequel, Copy *copy, Error *error)
 {
-	pid_t postmaster = copy_postmaster(copy);
 	Error cause;
 
 	error_set(&cause, "not all groups could be copied");
-	if (copy_lock(copy, postmaster != 0 && kill(postmaster, SIGQUIT) == 0))
+	if (copy_stop_and_lock(copy))
 		copy_fail(copy, &cause);
 	return copy_remove_workers(&sequel->member, sequel->name, sequel->failed, error);
 }

@@ -108,6 +108,15 @@ copy_postmaster(const Copy *copy)
 	return 0;
 }
 
+/* Stop the server of a finished copy, if it runs, and take the lock.  False: as copy_lock(). */
+bool
+copy_stop_and_lock(Copy *copy)
+{
+	pid_t postmaster = copy_postmaster(copy);
+
+	return copy_lock(copy, postmaster != 0 && kill(postmaster, SIGQUIT) == 0);
+}
+
 /* The directory of a running copy's socket, in a form that needs no quoting.  Returns "host". */
 const char *
 copy_host(const Copy *copy, char host[PATH_MAX])
@@ -210,9 +219,8 @@ copy_remove(const Settings *member, const char *name, Error *error)
 	Copy copy;
 	bool ok = copy_open(&copy, copy_parent(member, parent), name, error) &&
 			  copy_is_unused(&copy, member, error);
-	pid_t postmaster = ok ? copy_postmaster(&copy) : 0;
 
-	if (ok && !copy_lock(&copy, postmaster != 0 && kill(postmaster, SIGQUIT) == 0))
+	if (ok && !copy_stop_and_lock(&copy))
 	{
 		ok = error_set(error, "copy \"%s\" is being created or removed", name);
 		error_hint(error, "Wait for the other \"patroni_ctl copy\", or interrupt it.");
