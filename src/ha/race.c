@@ -86,6 +86,14 @@ has_leader_crashed(const HaNode *node)
 		   leader->state == MEMBER_START_FAILED;
 }
 
+/* Is this member, which has a key, a candidate by both its key and its answer? */
+static bool
+can_be_elected(const HaNode *node, const char *name)
+{
+	return ha_is_candidate(node, cluster_find_member(&node->view, name)) &&
+		   ha_race_willing(node, name) != NULL;
+}
+
 /* Did this member stream from another standby?  The conditions are those of ha_upstream(). */
 static bool
 is_cascading(const HaNode *node, const Member *member)
@@ -97,27 +105,35 @@ is_cascading(const HaNode *node, const Member *member)
 }
 
 /*
- * Is this a candidate that may still store WAL of a crashed primary?  A standby reports what its WAL
+ * Must the election wait for WAL of a crashed primary because of this standby?  It reports what its WAL
  * receiver has flushed.  The receiver first reads what is left in its socket, and flushes that
  * before it stops streaming (WalRcvDie() in walreceiver.c).  If this member were promoted with less
  * WAL, that standby would have to be rewound.
  *
- * This member's own stream does not matter, because more WAL only confirms that it is the best.
+ * A standby that is no candidate would be rewound too, if this member were promoted before it has
+ * stored the same WAL.  For such a standby it is this member's own stream that is awaited.
  * A cascading standby has no more than its upstream, and its stream does not end.
  */
 static bool
 is_still_receiving(const HaNode *node, int index)
 {
 	const HaRace *race = &node->race;
+	const HaPeer *answer = &race->answers[index];
 	const Member *member;
+	const Member *self;
 
-	if (!race->answers[index].is_streaming || race->purpose != RACE_LEADER ||
+	if (!answer->is_reachable || !answer->is_in_recovery || race->purpose != RACE_LEADER ||
 		node->now_ms >= node->lease.free_since_ms + HA_PATIENT_ASK_MS ||
 		node->settings.is_standby_cluster || !has_leader_crashed(node))
 		return false;
 	member = cluster_find_member(&node->view, race->asked[index]);
-	return member != NULL && ha_is_candidate(node, member) &&
-		   ha_race_willing(node, member->name) != NULL && !is_cascading(node, member);
+	if (member == NULL)
+		return false;
+	if (can_be_elected(node, member->name))
+		return answer->is_streaming && !is_cascading(node, member);
+	self = cluster_find_member(&node->view, node->settings.name);
+	return node->postgres.is_streaming && self != NULL && !is_cascading(node, self) &&
+		   (answer->is_streaming || answer->position > ha_own_position(node));
 }
 
 /*
@@ -266,20 +282,35 @@ ask_again(HaNode *node, int index)
 	const Member *member = cluster_find_member(&node->view, race->asked[index]);
 	bool is_streaming = race->answers[index].is_streaming;
 
-	if (is_streaming && !race->has_logged_stream &&
-		node->now_ms >= race->started_ms + HA_LAST_WAL_MS)
-	{
-		race->has_logged_stream = true;
-		ha_log(node, 1, "stream-first",
-			   "delaying the election: \"%.100s\" may still receive WAL of the crashed primary",
-			   member->name);
-	}
 	race->again_ms[index] = 0;
 	send_question(
 		node, member->name, member->api_url, race->patient_ms,
 		is_streaming
 			? "its WAL stream from the crashed primary has not ended"
 			: "its member key shows it as running, but it has not reported a WAL position");
+}
+
+/* Wake up when the wait for a stream ends, and log it if it is longer than usual. */
+static void
+watch_stream(HaNode *node, const char *name)
+{
+	HaRace *race = &node->race;
+	int64_t log_ms = race->started_ms + HA_LAST_WAL_MS;
+
+	ha_wake(node, node->lease.free_since_ms + HA_PATIENT_ASK_MS);
+	if (node->now_ms < log_ms)
+		ha_wake(node, log_ms);
+	if (node->now_ms < log_ms || race->has_logged_stream)
+		return;
+	race->has_logged_stream = true;
+	if (can_be_elected(node, name))
+		ha_log(node, 1, "stream-first",
+			   "delaying the election: \"%.100s\" may still receive WAL of the crashed primary",
+			   name);
+	else
+		ha_log(node, 1, "stream-first",
+			   "delaying the election: this member may still receive WAL that \"%.100s\" has",
+			   name);
 }
 
 /* Ask those members again that are awaited and have told no final position.  Called in each step. */
@@ -291,7 +322,7 @@ ha_race_look(HaNode *node)
 	for (int i = 0; i < race->n_asked && race->purpose != RACE_NONE && race->ended_ms == 0; i++)
 	{
 		if (is_still_receiving(node, i))
-			ha_wake(node, node->lease.free_since_ms + HA_PATIENT_ASK_MS);
+			watch_stream(node, race->asked[i]);
 		if (race->again_ms[i] == 0 || !is_awaited(node, i))
 			continue;
 		if (node->now_ms < race->again_ms[i])

@@ -1319,8 +1319,13 @@ other_streams_are_not_awaited(void **state)
 	start_race_with_stream((Answer){ .is_silent = true, .state = MEMBER_STOPPING }, "");
 	expect_rule("race-for-lease");
 
+	/* for a standby that is no candidate, only this member's own stream is awaited */
 	start_race_with_stream(crashed, ",\"tags\":{\"nofailover\":true}");
+	expect_rule("asking");
+	postgres.is_streaming = false;
+	tell_postgres();
 	expect_rule("race-for-lease");
+
 	start_race_with_stream(crashed, ",\"tags\":{\"replicatefrom\":\"node1\"}");
 	expect_rule("race-for-lease");
 	start_race_with_stream(crashed, ",\"tags\":{\"replicatefrom\":\"node2\"}");
