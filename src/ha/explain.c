@@ -152,13 +152,42 @@ explain_unfit(const HaNode *node, const Member *member, Lsn position, Rows *rows
 	}
 }
 
+/*
+ * Of "member" and the candidates, the one with the most WAL; "member" if none has more.  That is
+ * the one to name in a manual failover.  The result points into the view.
+ */
+const Member *
+ha_furthest_candidate(const HaNode *node, const Member *member)
+{
+	for (int i = 0; i < node->view.n_members; i++)
+	{
+		const Member *other = &node->view.members[i];
+		const HaCandidate candidate = {
+			.key = other,
+			.is_asynchronous = ha_sync_is_active(node) && !ha_sync_names_member(node, other->name),
+		};
+
+		if (other->role == ROLE_REPLICA && ha_unfit(&candidate, HA_WHY_BY_KEY) == HA_FIT &&
+			other->timeline >= member->timeline &&
+			latest_position(node, other) > latest_position(node, member))
+			member = other;
+	}
+	return member;
+}
+
 /* What speaks for a standby. */
 static void
 explain_standby(const HaNode *node, const Member *member, Lsn position, Rows *rows)
 {
 	const ClusterView *view = &node->view;
 	Lsn lag = view->status.optime > position ? view->status.optime - position : 0;
+	const Member *furthest = view->has_leader || node->settings.is_standby_cluster
+								 ? member
+								 : ha_furthest_candidate(node, member);
 
+	if (furthest != member && position != 0)
+		say(rows, false, "has %llu bytes less WAL than \"%.100s\": promoting it could lose commits",
+			(unsigned long long) (latest_position(node, furthest) - position), furthest->name);
 	if (ha_sync_is_active(node) && ha_sync_names_member(node, member->name))
 		say(rows, true, node->settings.sync_mode == SYNC_PLAN_QUORUM ?
 			"is a quorum standby" :
@@ -182,7 +211,7 @@ explain_standby(const HaNode *node, const Member *member, Lsn position, Rows *ro
 	{
 		char		text[HA_REASON_MAX];
 
-		ha_pause_say_blocked(node, member->name, text);
+		ha_pause_say_blocked(node, member, text);
 		say(rows, false, "%s", text);
 	}
 }

@@ -666,6 +666,7 @@ extern uint32_t ha_own_timeline(const HaNode *node);
 extern const Member *ha_leader_member(const HaNode *node);
 extern bool ha_streams_from_nobody(const HaNode *node);
 extern const Member *ha_upstream(const HaNode *node);
+extern const Member *ha_furthest_candidate(const HaNode *node, const Member *member);
 extern void ha_slot_at(const HaNode *node, const Member *upstream, char slot[64]);
 extern bool ha_is_in_site(const Member *member, const char *site);
 extern const Member *ha_clone_source(const HaNode *node);
@@ -797,7 +798,8 @@ extern bool ha_pause_may_open_fence(const HaNode *node);
 extern void ha_pause_describe(const HaNode *node, ClusterStatus *status);
 extern void ha_pause_record(HaNode *node);
 extern bool ha_pause_blocks(const HaNode *node, const char *name);
-extern void ha_pause_say_blocked(const HaNode *node, const char *candidate, char text[HA_REASON_MAX]);
+extern void ha_pause_say_blocked(const HaNode *node, const Member *member,
+								 char text[HA_REASON_MAX]);
 extern HaFacts ha_pause_facts(const HaNode *node);
 
 /* replay.c */

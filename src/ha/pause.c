@@ -194,10 +194,16 @@ ha_pause_blocks(const HaNode *node, const char *name)
 		   !node->settings.is_standby_cluster;
 }
 
-/* Write why no standby is promoted, with the command that promotes "candidate", into "text". */
+/*
+ * Write why "member" is not promoted into "text", with the command that promotes it or a candidate
+ * with more WAL.  NULL stands for this member, if it has no key.
+ */
 void
-ha_pause_say_blocked(const HaNode *node, const char *candidate, char text[HA_REASON_MAX])
+ha_pause_say_blocked(const HaNode *node, const Member *member, char text[HA_REASON_MAX])
 {
+	const char *candidate =
+		member != NULL ? ha_furthest_candidate(node, member)->name : node->settings.name;
+
 	snprintf(text, HA_REASON_MAX,
 			 "\"%.55s\" was the primary during the pause and may still accept writes; let it reach "
 			 "the DCS, or stop it and run: patroni_ctl failover --candidate %.55s",

@@ -104,7 +104,8 @@ ha_say_decision(const HaNode *node, const HaRule *rule, char because[HA_REASON_M
 			snprintf(because, HA_REASON_MAX, "%s: %s", rule->because, ha_unready(node));
 			break;
 		case HA_SAYS_PAUSED_LEADER:
-			ha_pause_say_blocked(node, node->settings.name, because);
+			ha_pause_say_blocked(node, cluster_find_member(&node->view, node->settings.name),
+								 because);
 			break;
 		case HA_SAYS_SITE:
 			say_site(node, rule, because);

@@ -486,6 +486,27 @@ paused_leader_unconfirmed(void)
 }
 
 static void
+advice_names_the_standby_with_most_wal(void **state)
+{
+	(void) state;
+	paused_leader_unconfirmed();
+	set_member("node3", ",\"xlog_location\":4096");
+	tell_view();
+	assert_true(is_ruled_out("node3", "less WAL than \"node1\""));
+	assert_true(is_ruled_out("node3", "failover --candidate node1"));
+	assert_false(is_ruled_out("node1", "less WAL"));
+
+	set_member("node3", ",\"xlog_location\":4294967296");
+	tell_view();
+	assert_true(is_ruled_out("node1", "less WAL than \"node3\""));
+	assert_non_null(strstr(ha_decision(node)->because, "failover --candidate node3"));
+
+	set_member("node3", ",\"xlog_location\":4294967296,\"tags\":{\"nofailover\":true}");
+	tell_view();
+	assert_false(is_ruled_out("node1", "less WAL"));
+}
+
+static void
 paused_leader_is_replaced_on_request_only(void **state)
 {
 	(void) state;
@@ -1359,6 +1380,7 @@ main(void)
 		TEST(nobody_waits_for_a_leader_that_gave_up),
 		TEST(primary_without_deadline_stops_election),
 		TEST(paused_leader_is_replaced_on_request_only),
+		TEST(advice_names_the_standby_with_most_wal),
 		TEST(silent_peer_costs_little),
 		TEST(candidate_is_not_waited_for_for_ever),
 		TEST(candidate_is_waited_for_once),
