@@ -54,4 +54,59 @@ is($paused->sql("SELECT to_regclass('orders') IS NULL"), 't', 'the command ends 
 is($tagged->sql("SELECT to_regclass('orders') IS NULL"), 't', 'and so does the removal of the tag');
 is($delayed->sql('SELECT count(*) FROM orders'), 1000, 'the delayed standby still has the table');
 
+# A failover: one delayed standby has received WAL beyond the fork, the other has not.
+my ($ahead, $behind) = ($delayed, $paused);
+for my $node ($ahead, $behind)
+{
+	$node->{config}{postgresql}{recovery_conf} = { recovery_min_apply_delay => '1h' };
+	$node->write_config;
+	$node->reload;
+	$node->wait_for_sql("SELECT current_setting('recovery_min_apply_delay') = '1h'");
+}
+delete $tagged->{config}{tags}{nofailover};
+$tagged->write_config;
+$tagged->reload;
+$cluster->patroni_ctl('reinit', $cluster->{scope}, $ahead->{name}, '--force', '--wait');
+$cluster->wait_until_streaming;
+$cluster->wait_until_failover_ready;
+
+sub write_until_received
+{
+	my ($table, @nodes) = @_;
+
+	$leader->sql("SET synchronous_commit = local; CREATE TABLE $table ()");
+	my $lsn = $leader->sql('SELECT pg_current_wal_flush_lsn()');
+	$_->wait_for_sql("SELECT pg_last_wal_receive_lsn() >= '$lsn'") for @nodes;
+}
+
+sub freeze_sender_of
+{
+	kill 'STOP', $leader->sql("SELECT pid FROM pg_stat_replication WHERE application_name = '$_[0]{name}'");
+}
+
+write_until_received('common', @standbys);
+freeze_sender_of($behind);
+write_until_received('promoted', $tagged);
+freeze_sender_of($tagged);
+write_until_received('lost', $ahead);
+$leader->kill9;
+$cluster->delete_key('leader');
+$cluster->wait_for_leader(is => $tagged);
+
+my $advice = 'member "node2" waits for a command: diverged, but it is a delayed standby; run patroni_ctl reinit';
+my $is_advised = sub { index(($cluster->patroni_ctl('list'))[2], $advice) >= 0 };
+ok($cluster->wait_for('the verdict names the divergence', $is_advised, every_ms => 200, or_undef => 1),
+	'a delay does not hide the need for reinit');
+
+# After a restart, PostgreSQL does not report what it had received.
+my %offset = map { ($_->{name} => $_->log_size) } $ahead, $behind;
+$_->stop for $ahead, $behind;
+$_->start for $ahead, $behind;
+my $compared = qr/not repairing this member|the leader has all of this member's WAL/;
+$_->wait_for_log($compared, $offset{ $_->{name} }) for $ahead, $behind;
+unlike($ahead->log_text($offset{node2}), qr/the leader has all/, 'the divergence is found again after a restart');
+ok($cluster->wait_for('the verdict names the divergence', $is_advised, every_ms => 200, or_undef => 1),
+	'and reported');
+unlike($behind->log_text($offset{node3}), qr/not repairing/, 'unreplayed WAL before the fork is no divergence');
+
 done_testing();

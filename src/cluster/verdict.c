@@ -491,7 +491,8 @@ judge_standby(Judgement *judgement, const Member *member)
 		!concerns_have(member->concerns_json, CONCERN_COMMAND_FAILS))
 		verdict_add(judgement, REASON_MEMBER_STALLED, member->name, SEE_ITS_LOG,
 					"PostgreSQL on member \"%s\" is stalled: %s", member->name, member->hang);
-	if (strcmp(member->progress, PROGRESS_APPLY_DELAY) == 0 && !is_replicating(judgement, member))
+	if (strcmp(member->progress, PROGRESS_APPLY_DELAY) == 0 && !member->needs_reinit &&
+		!is_replicating(judgement, member))
 	{
 		verdict_add(judgement, REASON_DELAYED_NOT_STREAMING, member->name,
 					"No action is needed, unless the leader lacks the space to keep the WAL.",

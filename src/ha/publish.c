@@ -55,9 +55,11 @@ ha_describe_self(HaNode *node, Member *member, char concerns[CONCERNS_MAX])
 	ha_name_copy(member->incomplete, sizeof(member->incomplete), ha_incomplete(node));
 	ha_name_copy(member->unready, sizeof(member->unready), ha_unready(node));
 	member->gives_way = member->unready[0] != '\0' || (node->has_postgres && ha_cannot_mark(node));
-	ha_name_copy(member->progress, sizeof(member->progress),
-				 postgres->progress[0] != '\0' ? postgres->progress : ha_waiting_for(node, waiting));
 	member->needs_reinit = ha_needs_reinit(node);
+	ha_name_copy(member->progress, sizeof(member->progress),
+				 postgres->progress[0] != '\0' && !member->needs_reinit
+					 ? postgres->progress
+					 : ha_waiting_for(node, waiting));
 	member->is_cut_off = ha_is_cut_off(node);
 	member->misses_leader = ha_misses_leader(node);
 	if (node->scheduled.text[0] != '\0')

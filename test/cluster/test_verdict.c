@@ -408,6 +408,9 @@ test_members(void **state)
 	assert_judged("degraded accepted: not_replicating");
 	put("members/c", STANDBY(",\"progress\":\"streams again after recovery_min_apply_delay\""));
 	assert_judged("healthy accepted: (delayed_not_streaming)");
+	put("members/c", STANDBY(",\"progress\":\"streams again after recovery_min_apply_delay\","
+							 "\"needs_reinit\":true"));
+	assert_judged("degraded accepted: needs_reinit not_replicating");
 	put("members/c", STANDBY(",\"tags\":{\"replicatefrom\":\"b\"}"));
 	assert_judged("healthy accepted:");
 	put("members/c", "{\"state\":\"creating replica\"}");

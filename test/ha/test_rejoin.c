@@ -355,6 +355,20 @@ protected_standby_keeps_running(void **state)
 }
 
 static void
+delay_does_not_hide_the_need_for_reinit(void **state)
+{
+	(void) state;
+	start_follower(HA_HOME_SUPERVISOR);
+	strcpy(postgres.progress, "streams again after recovery_min_apply_delay");
+	protect(BY_DELAY);
+	compare_running_standby();
+	end_task(HA_TASK_OK, HA_DIVERGENCE_SAME_FORK, 0);
+	reply_to(&(HaAction){ .request_id = node->pending[FOR_MEMBER].id }, HA_OUTCOME_DONE, false, now,
+			 0);
+	assert_non_null(strstr(last(HA_PUT_MEMBER)->text, "diverged, but it is a delayed standby"));
+}
+
+static void
 protected_standby_is_kept_while_down(void **state)
 {
 	(void) state;
@@ -470,6 +484,7 @@ main(void)
 		TEST(base_backup_is_not_a_crashed_primary),
 		TEST(former_primary_may_replay_the_archive),
 		TEST(protected_standby_keeps_running),
+		TEST(delay_does_not_hide_the_need_for_reinit),
 		TEST(protected_standby_is_kept_while_down),
 		TEST(only_the_tag_protects_what_preserves_nothing),
 		TEST(late_protection_ends_an_automatic_clone),

@@ -14,6 +14,7 @@
 #include <libpq-fe.h>
 
 #include "postgres/history_load.h"
+#include "postgres/marks/data_preserved.h"
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
 
@@ -81,6 +82,33 @@ task_ask_leader(TaskWork *work, DivergenceFacts *facts, Error *error)
 	return ok;
 }
 
+/*
+ * After a restart, PostgreSQL does not report the WAL that it had received, but it will replay
+ * it.  A delayed or paused standby can stay before the fork for hours, so look in pg_wal for a
+ * record there.  Other standbys soon show by their replay which timeline they follow.
+ */
+static void
+look_beyond_fork(TaskWork *work, DivergenceFacts *facts)
+{
+	const char *dir = work->settings->data_dir;
+	ControlFile control;
+	Error error;
+
+	error_clear(&error);
+	if (facts->is_starting || !facts->has_unreplayed_wal ||
+		data_preserved_get(dir) == HA_PRESERVED_NOT || !control_file_load(dir, &control, &error))
+		return;
+	for (int i = 0; i < facts->n_leader_history; i++)
+	{
+		const TimelineHistory *fork = &facts->leader_history[i];
+
+		/* the record has at least one byte, which is all that the decision needs */
+		if (fork->timeline == facts->local_timeline && facts->local_lsn <= fork->switch_lsn &&
+			task_has_wal_record(work, fork->timeline, fork->switch_lsn, &control))
+			work->lsn = facts->local_lsn = fork->switch_lsn + 1;
+	}
+}
+
 /* Gather and decide; true: *result is meaningful. */
 bool
 task_find_divergence(TaskWork *work, DivergenceResult *result, DivergenceFacts *facts, Error *error)
@@ -91,6 +119,7 @@ task_find_divergence(TaskWork *work, DivergenceResult *result, DivergenceFacts *
 		return error_set(error, "canceling the timeline check: there is no leader to compare with");
 	if (!task_look_at_local_wal(work, facts, error) || !task_ask_leader(work, facts, error))
 		return false;
+	look_beyond_fork(work, facts);
 	divergence_decide(facts, result);
 	return true;
 }
