@@ -154,22 +154,27 @@ explain_unfit(const HaNode *node, const Member *member, Lsn position, Rows *rows
 
 /*
  * Of "member" and the candidates, the one with the most WAL; "member" if none has more.  That is
- * the one to name in a manual failover.  The result points into the view.
+ * the one to name in a manual failover.  As in an election, WAL of an older timeline is never more,
+ * and a synchronous standby is compared only with other ones.  The result points into the view.
  */
 const Member *
 ha_furthest_candidate(const HaNode *node, const Member *member)
 {
+	bool is_synchronous = ha_sync_is_active(node) && ha_sync_names_member(node, member->name);
+
 	for (int i = 0; i < node->view.n_members; i++)
 	{
 		const Member *other = &node->view.members[i];
 		const HaCandidate candidate = {
 			.key = other,
-			.is_asynchronous = ha_sync_is_active(node) && !ha_sync_names_member(node, other->name),
+			.is_asynchronous = is_synchronous && !ha_sync_names_member(node, other->name),
 		};
+		bool has_more = other->timeline == member->timeline
+							? latest_position(node, other) > latest_position(node, member)
+							: other->timeline > member->timeline;
 
-		if (other->role == ROLE_REPLICA && ha_unfit(&candidate, HA_WHY_BY_KEY) == HA_FIT &&
-			other->timeline >= member->timeline &&
-			latest_position(node, other) > latest_position(node, member))
+		if (has_more && other->role == ROLE_REPLICA &&
+			ha_unfit(&candidate, HA_WHY_BY_KEY) == HA_FIT)
 			member = other;
 	}
 	return member;
@@ -185,7 +190,7 @@ explain_standby(const HaNode *node, const Member *member, Lsn position, Rows *ro
 								 ? member
 								 : ha_furthest_candidate(node, member);
 
-	if (furthest != member && position != 0)
+	if (furthest != member && furthest->timeline == member->timeline && position != 0)
 		say(rows, false, "has %llu bytes less WAL than \"%.100s\": promoting it could lose commits",
 			(unsigned long long) (latest_position(node, furthest) - position), furthest->name);
 	if (ha_sync_is_active(node) && ha_sync_names_member(node, member->name))

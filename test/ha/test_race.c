@@ -504,6 +504,18 @@ advice_names_the_standby_with_most_wal(void **state)
 	set_member("node3", ",\"xlog_location\":4294967296,\"tags\":{\"nofailover\":true}");
 	tell_view();
 	assert_false(is_ruled_out("node1", "less WAL"));
+
+	/* more WAL on an older timeline does not count */
+	set_member("node3", ",\"xlog_location\":4096,\"timeline\":2");
+	tell_view();
+	assert_true(is_ruled_out("node1", "failover --candidate node3"));
+	assert_false(is_ruled_out("node3", "less WAL"));
+
+	/* only asynchronous standbys are left */
+	set_member("node3", ",\"xlog_location\":4096");
+	be_synchronous(SYNC_PLAN_ON, "{\"leader\":\"node2\",\"quorum\":0,\"sync_standby\":\"node4\"}");
+	tell_view();
+	assert_true(is_ruled_out("node3", "less WAL than \"node1\""));
 }
 
 static void
