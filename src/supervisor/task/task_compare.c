@@ -7,9 +7,11 @@
  */
 #include "supervisor/task/task_work.h"
 
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include <libpq-fe.h>
 
@@ -86,6 +88,9 @@ task_ask_leader(TaskWork *work, DivergenceFacts *facts, Error *error)
  * After a restart, PostgreSQL does not report the WAL that it had received, but it will replay
  * it.  A delayed or paused standby can stay before the fork for hours, so look in pg_wal for a
  * record there.  Other standbys soon show by their replay which timeline they follow.
+ *
+ * If the next timeline's copy of that segment is there too, PostgreSQL prefers it
+ * (XLogFileReadAnyTLI() in xlogrecovery.c), and so follows the leader.
  */
 static void
 look_beyond_fork(TaskWork *work, DivergenceFacts *facts)
@@ -101,10 +106,15 @@ look_beyond_fork(TaskWork *work, DivergenceFacts *facts)
 	for (int i = 0; i < facts->n_leader_history; i++)
 	{
 		const TimelineHistory *fork = &facts->leader_history[i];
+		uint32_t next = i + 1 < facts->n_leader_history ? fork[1].timeline : facts->leader_timeline;
+		char path[PATH_MAX];
 
+		if (fork->timeline != facts->local_timeline || facts->local_lsn > fork->switch_lsn ||
+			!wal_path(path, dir, next, fork->switch_lsn, &control, &error) ||
+			access(path, F_OK) == 0)
+			continue;
 		/* the record has at least one byte, which is all that the decision needs */
-		if (fork->timeline == facts->local_timeline && facts->local_lsn <= fork->switch_lsn &&
-			task_has_wal_record(work, fork->timeline, fork->switch_lsn, &control))
+		if (task_reads_wal_record(work, fork->timeline, fork->switch_lsn, &control))
 			work->lsn = facts->local_lsn = fork->switch_lsn + 1;
 	}
 }

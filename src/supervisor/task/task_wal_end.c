@@ -67,6 +67,17 @@ run_waldump(TaskWork *work, uint32_t timeline, Lsn start, Lsn limit, const Contr
 	return tool_run_with(work, NULL, NULL, true, 0, error);
 }
 
+/* Does pg_waldump read a valid record at "lsn" in pg_wal?  False also if it cannot tell. */
+bool
+task_reads_wal_record(TaskWork *work, uint32_t timeline, Lsn lsn, const ControlFile *control)
+{
+	Error error;
+	Lsn limit;
+
+	return wal_files_end(work->settings->data_dir, timeline, lsn, control, &limit, &error) &&
+		   run_waldump(work, timeline, lsn, limit, control, "--limit=1", &error);
+}
+
 /*
  * Is there a valid record at "lsn" in pg_wal?  True also if pg_waldump cannot
  * tell, because a "no" may cause the member to be cloned.

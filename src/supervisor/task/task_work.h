@@ -133,6 +133,8 @@ extern bool task_wal_is_gone(TaskWork *work, const DivergenceFacts *facts);
 extern bool task_look_at_local_wal(TaskWork *work, DivergenceFacts *facts, Error *error) MUST_CHECK;
 extern bool task_find_wal_end(TaskWork *work, const ControlFile *control, Lsn from, Lsn *end,
 							  Error *error) MUST_CHECK;
+extern bool task_reads_wal_record(TaskWork *work, uint32_t timeline, Lsn lsn,
+								  const ControlFile *control);
 extern bool task_has_wal_record(TaskWork *work, uint32_t timeline, Lsn lsn,
 								const ControlFile *control);
 
