@@ -86,7 +86,7 @@ sub health_path { return; }
 sub tells_proxies { return 0; }
 sub set_failsafe { return; }
 sub phases { return; }
-sub period_s { return 0; }
+sub period_s { return 1; }
 sub store_pids { return; }
 sub wait_until_prepared { return; }
 sub after_crash { return; }

@@ -83,6 +83,7 @@ sub postmaster
 		$cluster->after_crash;
 	});
 
+	$result->{restarted} = $result->{new} == $old ? 1 : 0;
 	return $result unless $is_large && $cluster->has_store;
 	my $kind = $result->{rewound_old} ? 'rewound' : 'rejoined';
 

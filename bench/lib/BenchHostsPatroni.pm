@@ -70,7 +70,8 @@ sub configuration
 		restapi => { listen => "$address:8008", connect_address => "$address:8008" },
 		etcd3 => { hosts => [ map { "$_:2379" } @addresses ] },
 		bootstrap => {
-			dcs => { %{ $self->{bench}{dcs} }, synchronous_mode => JSON::PP::true, postgresql => { use_pg_rewind => JSON::PP::true } },
+			dcs => { %{ $self->{bench}{dcs} }, synchronous_mode => JSON::PP::true,
+				postgresql => { use_pg_rewind => JSON::PP::true, parameters => { wal_level => 'logical' } } },
 			initdb => [ { encoding => 'UTF8' }, 'data-checksums' ],
 		},
 		postgresql => {

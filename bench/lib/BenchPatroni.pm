@@ -142,7 +142,7 @@ sub program { return undef; }
 sub synchronous_mode { return 'quorum'; }
 
 sub version { return ''; }
-sub period_s { return 0; }
+sub period_s { return 0.5; }
 
 # The dynamic configuration that "patroni_ctl setup" writes for these members.
 sub dcs_of_setup

@@ -14,6 +14,7 @@ use PatroniCluster;
 sub missing { return; }
 sub version { return ''; }
 sub has_store { return 0; }
+sub period_s { return 0; }
 sub leader { my ($self) = @_; return $self->{primary}; }
 
 sub pg_ctl
@@ -94,7 +95,13 @@ sub switchover
 	my ($self, $old, $candidate) = @_;
 
 	$_->sql('CHECKPOINT') for $old, $candidate;
-	$self->pg_ctl($old, qw(stop -m fast));
+	# as patroni_bgw does, because the other standby streams its last segment again
+	my $lsn = $old->sql('SELECT pg_switch_wal()');
+
+	$old->wait_for_sql("SELECT count(*) = 2 FROM pg_stat_replication WHERE replay_lsn > '$lsn'");
+	# pg_ctl would wait in steps of 100 ms
+	$self->pg_ctl($old, qw(stop -m fast --no-wait));
+	$self->wait_for('the primary stops', sub { !-e "$old->{data_directory}/postmaster.pid" }, every_ms => 1);
 	$self->promote($candidate);
 	return;
 }

@@ -200,9 +200,11 @@ sub ratios
 	{
 		push @rows, [ 'worst of ' . @gaps . ' kills, over their median' . $self->marks($kills), sprintf '%.2f', max(@gaps) / median(@gaps) ];
 	}
-	if (my @rewound = values_of($kills, 'rewound'))
+	for (pairs restarted => 'kills that were followed by a restart instead of a failover', rewound => 'surviving standbys that were rewound')
 	{
-		push @rows, [ 'surviving standbys that were rewound' . $self->marks($kills), sum0(@rewound) ];
+		my @counts = values_of($kills, $_->key) or next;
+
+		push @rows, [ $_->value . $self->marks($kills), sum0(@counts) ];
 	}
 	push @rows, $self->ratio_row("idle CPU $_->[0] heartbeats, over Patroni's", 'agent_cpu_percent', "$_->[1].idle", 'patroni-30.idle')
 	  for pairs without => 'ours-30', with => 'ours-setup';
