@@ -39,7 +39,7 @@ sub start_node
 	my %settings = (BenchCluster::parameters(%{ $self->{bench} }),
 		listen_addresses => $node->{host}, port => $node->{port}, unix_socket_directories => $self->{sockets},
 		synchronous_standby_names => 'ANY 1 (*)', primary_conninfo => $self->conninfo,
-		wal_retrieve_retry_interval => '100ms', recovery_init_sync_method => 'syncfs');
+		wal_retrieve_retry_interval => '20ms', recovery_init_sync_method => 'syncfs');
 
 	PatroniCluster::spew("$data/postgresql.auto.conf", join '', map { "$_ = '$settings{$_}'\n" } sort keys %settings);
 	PatroniCluster::spew("$data/pg_hba.conf", join '', map { "$_\n" } 'host all postgres all trust', @{ $node->{config}{postgresql}{pg_hba} });
