@@ -152,6 +152,13 @@ explain_unfit(const HaNode *node, const Member *member, Lsn position, Rows *rows
 	}
 }
 
+/* A key may lack the timeline.  Then the positions decide, as in compare_place() in race.c. */
+static bool
+have_other_timelines(const Member *a, const Member *b)
+{
+	return a->timeline != 0 && b->timeline != 0 && a->timeline != b->timeline;
+}
+
 /*
  * Of "member" and the candidates, the one with the most WAL; "member" if none has more.  That is
  * the one to name in a manual failover.  As in an election, WAL of an older timeline is never more,
@@ -169,9 +176,9 @@ ha_furthest_candidate(const HaNode *node, const Member *member)
 			.key = other,
 			.is_asynchronous = is_synchronous && !ha_sync_names_member(node, other->name),
 		};
-		bool has_more = other->timeline == member->timeline
-							? latest_position(node, other) > latest_position(node, member)
-							: other->timeline > member->timeline;
+		bool has_more = have_other_timelines(other, member)
+							? other->timeline > member->timeline
+							: latest_position(node, other) > latest_position(node, member);
 
 		if (has_more && other->role == ROLE_REPLICA &&
 			ha_unfit(&candidate, HA_WHY_BY_KEY) == HA_FIT)
@@ -190,7 +197,8 @@ explain_standby(const HaNode *node, const Member *member, Lsn position, Rows *ro
 								 ? member
 								 : ha_furthest_candidate(node, member);
 
-	if (furthest != member && furthest->timeline == member->timeline && position != 0)
+	if (position != 0 && latest_position(node, furthest) > position &&
+		!have_other_timelines(furthest, member))
 		say(rows, false, "has %llu bytes less WAL than \"%.100s\": promoting it could lose commits",
 			(unsigned long long) (latest_position(node, furthest) - position), furthest->name);
 	if (ha_sync_is_active(node) && ha_sync_names_member(node, member->name))

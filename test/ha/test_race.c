@@ -511,6 +511,12 @@ advice_names_the_standby_with_most_wal(void **state)
 	assert_true(is_ruled_out("node1", "failover --candidate node3"));
 	assert_false(is_ruled_out("node3", "less WAL"));
 
+	/* a key without a timeline is compared by its position */
+	set_member("node3", ",\"xlog_location\":4294967296,\"timeline\":null");
+	tell_view();
+	assert_true(is_ruled_out("node3", "failover --candidate node3"));
+	assert_true(is_ruled_out("node1", "less WAL than \"node3\""));
+
 	/* only asynchronous standbys are left */
 	set_member("node3", ",\"xlog_location\":4096");
 	be_synchronous(SYNC_PLAN_ON, "{\"leader\":\"node2\",\"quorum\":0,\"sync_standby\":\"node4\"}");
