@@ -86,7 +86,7 @@ spec:
               labelSelector: {matchLabels: {application: patroni, cluster-name: batman}}
       containers:
         - name: postgres
-          image: patroni-bgw:1.5.0
+          image: patroni-bgw:1.6.0
           securityContext: {readOnlyRootFilesystem: true, allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
           envFrom: [{secretRef: {name: batman}}]
           env:

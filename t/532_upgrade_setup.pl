@@ -1,6 +1,6 @@
 # A running cluster from the "setup" of an earlier release, with backups, rotated passwords and both proxies in use, is
 # upgraded as docs/upgrade.md describes, while a client writes.  What that release stored remains usable.
-# RELEASE is 1.3.0, or by default 1.4.0, whose repository is encrypted.  With BACK=1 the cluster is rolled back too.
+# RELEASE is 1.3.0, 1.4.0 or by default 1.5.0; the last two encrypt the repository.  With BACK=1 the cluster is rolled back too.
 # run as root
 
 use strict;
@@ -13,7 +13,7 @@ use Proxies;
 use Test::More;
 use TwoReleases;
 
-my $release = $ENV{RELEASE} // '1.4.0';
+my $release = $ENV{RELEASE} // '1.5.0';
 my $is_1_3 = $release eq '1.3.0';
 my $obstacle = Hosts::obstacle();
 
