@@ -24,8 +24,11 @@ mkdir "$work/stages" "$work/results"
 if grep -q '^use \(TwoReleases\|UpgradeTests\)\b' $files; then
 	"$here/old-releases.sh" "$build" || exit 1
 fi
-if grep -q "store => 'Consul'" $files; then
+if grep -q "store => 'Consul'" $files || echo "$*" | grep -q 'STORE=Consul'; then
 	"$here/test-store.sh" consul consul
+fi
+if echo "$*" | grep -q 'STORE=Kubernetes'; then
+	"$here/test-store.sh" kube-apiserver kubernetes-server
 fi
 if grep -q "program('weed')" $files; then
 	BUILD=$build/s3 "$here/test-store.sh" weed seaweedfs

@@ -9,6 +9,7 @@
  * Invariants:
  *  (1) A step is in the record before it acts, with the version of the key that it will
  *      replace.  So it acts at most once, however many supervisors execute the record.
+ *      For Kubernetes, see shared_version().
  *  (2) A restart or switchover begins only while all members run and replicate.
  *  (3) There is at most one switchover.  Any other change of the leader ends a restart.
  *  (4) Each step, and each wait between two steps, ends within step_timeout_ms.
@@ -28,6 +29,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/hash.h"
 #include "cluster/apply_delay.h"
 #include "cluster/text.h"
 #include "command/move.h"
@@ -309,6 +311,45 @@ last_step(const Plan *plan, const char *action, const char *member)
 	return number;
 }
 
+/* With Kubernetes, each process numbers the versions of keys itself (dcs/kubernetes/kubernetes.h). */
+static bool
+has_private_versions(const Plan *plan)
+{
+	return strcmp(plan->facts->settings->dcs_driver, "kubernetes") == 0;
+}
+
+/*
+ * The version of a key in a form that other supervisors can compare.  Where versions are private,
+ * it is a hash of "content".  A key can return to an earlier content, so is_unwritten() removes
+ * the hash from the record as soon as it sees a change.
+ */
+static uint64_t
+shared_version(const Plan *plan, uint64_t version, const char *content)
+{
+	return has_private_versions(plan) ? hash_text(content != NULL ? content : "") >> 1 : version;
+}
+
+static uint64_t
+request_version(const Plan *plan, const MemberRequest *request)
+{
+	return request != NULL ? shared_version(plan, request->version, request->id) : 0;
+}
+
+static uint64_t
+failover_version(const Plan *plan)
+{
+	const FailoverRequest *failover = &plan->view->failover;
+
+	return shared_version(plan, failover->version,
+						  failover->exists ? "requested" : failover->refused);
+}
+
+static uint64_t
+config_version(const Plan *plan)
+{
+	return shared_version(plan, plan->view->config_version, plan->view->config_json);
+}
+
 /* The member may be NULL. */
 static void
 begin_step(Plan *plan, const char *action, const char *member, uint64_t version, json_t *message)
@@ -334,9 +375,13 @@ end_step(Plan *plan)
 
 /* Has the key not been written since the step began?  Invariant (1). */
 static bool
-is_unwritten(const Plan *plan, uint64_t version)
+is_unwritten(Plan *plan, uint64_t version)
 {
-	return version == (uint64_t) number_of(plan->step, "version");
+	if (version == (uint64_t) number_of(plan->step, "version"))
+		return true;
+	if (has_private_versions(plan))
+		json_object_set_new(plan->step, "version", json_integer(-1));
+	return false;
 }
 
 /* The ID in "requests/<member>" for the last step. */
@@ -356,7 +401,7 @@ begin_request(Plan *plan, const char *action, const char *name)
 	if (request != NULL && request->id[0] != '\0' && !request->is_done)
 		(void) wait_for(plan, "\"%s\" to finish the command \"%s\"", name, request->command);
 	else
-		begin_step(plan, action, name, request != NULL ? request->version : 0,
+		begin_step(plan, action, name, request_version(plan, request),
 				   json_sprintf("%sing \"%s\"", action, name));
 }
 
@@ -391,7 +436,7 @@ do_restart(Plan *plan)
 	char id[sizeof(request->id)];
 
 	make_request_id(plan->record, id, sizeof(id));
-	if (is_unwritten(plan, version))
+	if (is_unwritten(plan, request_version(plan, request)))
 		put_request(plan, name, version);
 	else if (request == NULL || strcmp(request->id, id) != 0)
 		return fail(plan, "another command was sent to \"%s\"", name);
@@ -428,7 +473,7 @@ do_switchover(Plan *plan)
 		json_object_set_new(plan->step, "new_leader", json_string(view->leader));
 		return true;
 	}
-	if (view->has_leader && is_unwritten(plan, view->failover.version))
+	if (is_unwritten(plan, failover_version(plan)) && view->has_leader)
 		put(plan, "failover", failover_to_text(&move.request), view->failover.version);
 	else if (view->has_leader && !view->failover.exists)
 		return fail(plan, "the switchover failed: %s",
@@ -441,11 +486,12 @@ static bool
 set_pause(Plan *plan, bool is_paused)
 {
 	const ClusterView *view = plan->view;
+	bool is_unchanged = is_unwritten(plan, config_version(plan));
 	json_t *config;
 
 	if (plan->facts->settings->is_paused == is_paused)
 		return true;
-	if (!is_unwritten(plan, view->config_version) || view->config_json == NULL)
+	if (!is_unchanged || view->config_json == NULL)
 		return fail(plan, "the dynamic configuration was changed concurrently, or is invalid");
 	config = json_loads(view->config_json, 0, NULL);
 	if (is_paused)
@@ -643,7 +689,7 @@ begin_leader_step(Plan *plan)
 	Move move = make_move(plan);
 
 	if (can_switch_over(plan, &move))
-		begin_step(plan, "switchover", leader, plan->view->failover.version,
+		begin_step(plan, "switchover", leader, failover_version(plan),
 				   json_sprintf("switching over from \"%s\", which restarts it", leader));
 	else if (move.patience == HA_WAIT_FULLY && plan->facts->waited_ms < move.request.wait_ms)
 		(void) wait_for(plan, "a candidate for the switchover");
@@ -747,7 +793,7 @@ next_of_stop(Plan *plan)
 	if (!do_all_respond(plan))
 		return;
 	if (last_step(plan, "pause", NULL) == 0)
-		begin_step(plan, "pause", NULL, plan->view->config_version,
+		begin_step(plan, "pause", NULL, config_version(plan),
 				   json_string("pausing the cluster, so that no member is promoted or started"));
 	else if (name == NULL)
 		rolling_end(plan->record, "done", "PostgreSQL is stopped on all members",
@@ -770,8 +816,7 @@ next_of_start(Plan *plan)
 			 !is_leader_ready(plan))
 		return;
 	else if (name == NULL)
-		begin_step(plan, "resume", NULL, plan->view->config_version,
-				   json_string("resuming the cluster"));
+		begin_step(plan, "resume", NULL, config_version(plan), json_string("resuming the cluster"));
 	else if (is_down(plan, name))
 		begin_request(plan, "start", name);
 }

@@ -23,10 +23,10 @@ sub store_cluster
 		config => sub { $_[1]{restapi}{authentication} = { username => 'operator', password => 'rest' } }, %option);
 }
 
-# That of dcs.h, in a scope of its own.
+# That of dcs.h, in a scope of its own.  @arguments are for store_contract.
 sub test_contract
 {
-	my ($cluster) = @_;
+	my ($cluster, @arguments) = @_;
 	my $store = $cluster->{store};
 	my ($node) = $cluster->nodes;
 	my $file = "$cluster->{base}/contract.yml";
@@ -35,7 +35,7 @@ sub test_contract
 	local $cluster->{scope} = 'test-contract';
 	$store->add_pod($_) for $store->can('add_pod') ? qw(a b) : ();
 	PatroniCluster::spew($file, PatroniCluster::yaml({ %{ $node->{config} }, $store->section($node), scope => $cluster->{scope}, name => 'a' }));
-	my $pid = open2(my $from, my $to, 'store_contract', $file);
+	my $pid = open2(my $from, my $to, 'store_contract', $file, @arguments);
 	while (my $line = <$from>)
 	{
 		if ($line =~ /^(not )?ok \d+ - (.*)/) { ok(!$1, "contract: $2"); }

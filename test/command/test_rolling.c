@@ -349,6 +349,13 @@ run_supervisors(const json_t *record, int64_t waited_ms)
 	const RollingFacts facts = { &world.settings, &world.view, statuses, waited_ms, world.now_ms };
 	RollingWrite write;
 
+	/* each turn is that of another supervisor, which has other versions of the same keys */
+	if (strcmp(world.settings.dcs_driver, "kubernetes") == 0)
+	{
+		world.view.config_version = world.view.failover.version = ++world.version;
+		for (int i = 0; i < world.view.n_requests; i++)
+			world.view.requests[i].version = world.version;
+	}
 	for (int i = 0; i < world.n_servers; i++)
 	{
 		if (world.servers[i].is_dead)
@@ -704,6 +711,19 @@ test_refusals(void **state)
 	assert_true(begin("restart", false, &answer));
 }
 
+static void
+test_versions_of_kubernetes(void **state)
+{
+	(void) state;
+	create_world(3, 1, 0, true);
+	strcpy(world.settings.dcs_driver, "kubernetes");
+	check_restart(0, 0, false);
+	assert_string_equal(text_of(run("stop", false, NO_FAULT, NONE), "state"), "done");
+	assert_string_equal(text_of(run("start", false, NO_FAULT, NONE), "state"), "done");
+	assert_string_equal(text_of(run("restart", false, REFUSED_SWITCHOVER, 0), "message"),
+						"the switchover failed: no candidate");
+}
+
 int
 main(void)
 {
@@ -719,6 +739,7 @@ main(void)
 		cmocka_unit_test(test_stop_needs_all_members),
 		cmocka_unit_test(test_start_without_the_primary),
 		cmocka_unit_test(test_refusals),
+		cmocka_unit_test(test_versions_of_kubernetes),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -262,7 +262,103 @@ configure(DcsConfig *config, const char *const *hosts, int n_hosts)
 	config->retry_timeout_ms = 2000;
 }
 
-/* Without transactions what is written with the leader key has a version of its own. */
+/* A key as the node sees it; the version is 0 if it is absent. */
+static ClusterKey
+key_of(const Node *node, const char *name)
+{
+	ClusterKey key;
+
+	for (int i = 0; dcs_key(node->dcs, i, &key); i++)
+		if (strcmp(key.name, name) == 0 && key.value != NULL)
+			return key;
+	return (ClusterKey){ .name = name, .value = "" };
+}
+
+static void
+key_ok(bool condition, const char *key, const char *what)
+{
+	char name[256];
+
+	snprintf(name, sizeof(name), "key \"%s\" %s", key, what);
+	ok(condition, name);
+}
+
+/* The permanent keys of docs/internals/formats.md, and some that no driver can know. */
+static void
+test_any_key(DcsConfig *config)
+{
+	static const char *const keys[] = {
+		"backup",
+		"config",
+		"failover",
+		"failsafe",
+		"history",
+		"initialize",
+		"leader_changes",
+		"node_list",
+		"operation",
+		"optime/leader",
+		"pgbouncer",
+		"promotions",
+		"removed",
+		"requests/a",
+		"requests/b",
+		"rolling",
+		"roster",
+		"secrets",
+		"secrets_held.3fa2",
+		"site",
+		"sites",
+		"status",
+		"sync",
+		"upgraded",
+		"upgraded_config",
+		"voters",
+		"witness",
+		"unknown",
+		"un/known/key",
+		"un%2Fknown%2Fkey",
+		"ttl",
+		"requests/A name that is too long for an annotation of Kubernetes, and has other "
+		"characters",
+		NULL,
+	};
+	const char *first = "{\"n\":1}";
+	const char *second = "{\"n\":2}";
+	Node *a = &nodes[0];
+	Node *b = &nodes[1];
+	uint64_t version;
+
+	open_node(0, config);
+	open_node(1, config);
+	(void) UNTIL(dcs_view(a->dcs) != NULL && dcs_view(b->dcs) != NULL, PATIENCE_MS);
+	for (const char *const *key = keys; *key != NULL; key++)
+	{
+		key_ok(request(a, DCS_CREATE, *key, first, 0, 0) == DCS_DONE &&
+				   request(b, DCS_CREATE, *key, second, 0, 0) == DCS_LOST_RACE &&
+				   UNTIL(strcmp(key_of(b, *key).value, first) == 0, PATIENCE_MS),
+			   *key, "is created once, and watched");
+		version = key_of(b, *key).version;
+		key_ok(request(a, DCS_PUT, *key, second, a->reply.version, 0) == DCS_DONE &&
+				   request(b, DCS_PUT, *key, first, version, 0) == DCS_LOST_RACE,
+			   *key, "is compared and swapped");
+	}
+	version = key_of(a, "rolling").version;
+	ok(request(b, DCS_PUT, "requests/a", second, 0, 0) == DCS_DONE &&
+		   request(a, DCS_PUT, "rolling", second, version, 0) == DCS_DONE &&
+		   request(a, DCS_PUT, "rolling", second, version, 0) == DCS_LOST_RACE,
+	   "a version changes with each write of its key, and not with that of another");
+	dcs_close(b->dcs);
+	open_node(1, config);
+	ok(UNTIL(dcs_view(b->dcs) != NULL, PATIENCE_MS), "a new client loads the keys");
+	for (const char *const *key = keys; *key != NULL; key++)
+		key_ok(strcmp(key_of(b, *key).value, second) == 0 &&
+				   request(b, DCS_DELETE, *key, NULL, 0, 0) == DCS_DONE &&
+				   UNTIL(key_of(a, *key).version == 0, PATIENCE_MS),
+			   *key, "is listed and deleted");
+	close_nodes();
+}
+
 /* The keys of a witness, and "site": each has a version of its own, and none needs a session. */
 static void
 test_site_keys(Node *a, Node *b)
@@ -294,6 +390,7 @@ test_site_keys(Node *a, Node *b)
 	   "a takeover loses against a renewal");
 }
 
+/* Without transactions what is written with the leader key has a version of its own. */
 static void
 test_contract(DcsConfig *config, bool has_transactions)
 {
@@ -307,6 +404,7 @@ test_contract(DcsConfig *config, bool has_transactions)
 	DcsRequest bad = { .id = 1, .operation = DCS_PUT, .key = "leader", .value = "x" };
 	uint64_t seen;
 
+	test_any_key(config);
 	open_node(0, config);
 	open_node(1, config);
 	ok(UNTIL(dcs_view(a->dcs) && dcs_view(b->dcs) && dcs_is_reachable(a->dcs) &&

@@ -4,7 +4,8 @@
  *      The contract of dcs.h against the store that a configuration file names, as "a" and "b".
  *
  * For t/lib/StoreTests.pm, which reaches behind the back of dcs.h when it is asked by a
- * line that begins with "?", and answers 0 or 1.
+ * line that begins with "?", and answers 0 or 1.  With the second argument "keys", it tests only
+ * that any key can be stored.
  *-------------------------------------------------------------------------
  */
 #include <inttypes.h>
@@ -71,15 +72,18 @@ main(int argc, char **argv)
 	LocalConfig *local;
 
 	config_problems_init(&problems);
-	if (argc != 2 || !local_config_read(&local, argv[1], environ, &problems) ||
+	if (argc < 2 || !local_config_read(&local, argv[1], environ, &problems) ||
 		!settings_merge(&settings, local, NULL, &problems))
 		return 2;
 	(void) configure;
 	dcs_config_from_settings(&config, &settings);
 	config.loop_wait_ms = 1000;
-	test_contract(&config,
-				  strcmp(config.driver, "etcd") != 0 && strcmp(config.driver, "kubernetes") != 0);
-	if (strcmp(config.driver, "kubernetes") == 0)
+	if (argc > 2)
+		test_any_key(&config);
+	else
+		test_contract(&config, strcmp(config.driver, "etcd") != 0 &&
+								   strcmp(config.driver, "kubernetes") != 0);
+	if (argc == 2 && strcmp(config.driver, "kubernetes") == 0)
 		test_renewal_behind();
 	close_nodes();
 	local_config_free(local);

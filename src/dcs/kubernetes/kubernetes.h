@@ -6,7 +6,8 @@
  * Keys are annotations of pods and of four other objects, where Patroni has them
  * (patroni/dcs/kubernetes.py).  A handle keeps a copy of these objects, which every answer
  * of the API server feeds, and answers all questions from the keys of that copy.
- * The keys of a witness are in an object of their own, SCOPE-sites.
+ * The keys of a witness are in an object of their own, SCOPE-sites, and all further keys in
+ * SCOPE-bgw.
  *
  * The objects of a Citus cluster have the group in their names and as a label.  A handle for the
  * whole scope has the keys of all groups; only the names of sessions do not begin with a group.

@@ -21,6 +21,15 @@
 #define UNDER OURS "session" /* "ID HASH": of acquireTime, or of a pod's status */
 #define BEAT  OURS "beat."	 /* and the session: when it was extended */
 
+/*
+ * A key that records[] does not list is two annotations of the object SCOPE-bgw.  Their names end
+ * with a hash of the key, because the name of an annotation has at most 63 letters, digits and
+ * "-_." (IsQualifiedName() in k8s.io/apimachinery).
+ */
+#define OTHER_OBJECT "bgw"
+#define OTHER_KEY	 OURS "key." /* "TIME KEY", with the time of the last write */
+#define OTHER_VALUE	 OURS "value."
+
 /* Room between two resourceVersions for the changes of pods; large ones are times, and have it. */
 #define ROOM_BITS	  16
 #define SMALL_VERSION (UINT64_C(1) << 46)
@@ -33,6 +42,7 @@ typedef struct Record
 	const char *fields[5];
 } Record;
 
+/* The keys whose place Patroni or release 1.5 has determined.  A new key needs no row. */
 static const Record records[] = {
 	{ "backup", "config", { NULL } },
 	{ "config", "config", { NULL } },
@@ -53,7 +63,7 @@ static const Record records[] = {
 	{ "status", "leader", { "optime", "slots", "retain_slots", "current_site" } },
 	{ "sync", "sync", { "leader", "quorum", "sync_standby", "data_ids" } },
 	{ "voters", "leader", { NULL } },
-	{ NULL, "leader", { NULL } },
+	{ NULL, OTHER_OBJECT, { NULL } },
 };
 
 static const Record *
@@ -64,6 +74,13 @@ record_of(const char *key)
 	while (record->key != NULL && strcmp(record->key, key) != 0)
 		record++;
 	return record;
+}
+
+/* Is it the leader key or a session?  Their annotations are Patroni's record of the election. */
+static bool
+is_of_lease(const char *key)
+{
+	return strcmp(key, "leader") == 0 || text_after(key, WIRE_SESSIONS) != NULL;
 }
 
 /* In a buffer of KUBE_NAME_MAX bytes. */
@@ -137,7 +154,8 @@ kube_place(const Kube *kube, const char *key)
 			pod = text_of(kube->line.options, "name");
 	}
 	if (pod == NULL)
-		return record_place(kube, kube->line.config->group, record_of(key)->object);
+		return record_place(kube, kube->line.config->group,
+							is_of_lease(key) ? "leader" : record_of(key)->object);
 	joined(place.name, "", pod);
 	return place;
 }
@@ -262,9 +280,9 @@ typedef struct Making
 } Making;
 
 static json_t *
-object_of(const Making *making, const char *key)
+object_of(const Making *making, const char *object)
 {
-	KubePlace place = record_place(making->kube, making->group, record_of(key)->object);
+	KubePlace place = record_place(making->kube, making->group, object);
 
 	return kube_object(making->kube, &place);
 }
@@ -278,7 +296,7 @@ make_key(Making *making, const char *name, json_t *value, const char *session, c
 		 const json_t *record)
 {
 	uint64_t version = kube_version(record);
-	char in_scope[KUBE_NAME_MAX + 16];
+	char in_scope[ERRAND_PATH_MAX];
 	const json_t *old;
 
 	if (json_is_null(value))
@@ -307,7 +325,7 @@ make_key(Making *making, const char *name, json_t *value, const char *session, c
 static void
 make_record_key(Making *making, const Record *record)
 {
-	const json_t *object = object_of(making, record->key);
+	const json_t *object = object_of(making, record->object);
 	const json_t *annotations = kube_meta(object, "annotations");
 	json_t *value = json_object_get(annotations, record->key);
 	char name[KUBE_NAME_MAX];
@@ -321,6 +339,26 @@ make_record_key(Making *making, const Record *record)
 		make_key(making, record->key, gather(record, annotations), "", stamp, object);
 	else if (value != NULL)
 		make_key(making, record->key, json_incref(value), "", stamp, object);
+}
+
+static void
+make_other_keys(Making *making)
+{
+	const json_t *object = object_of(making, OTHER_OBJECT);
+	json_t *annotations = kube_meta(object, "annotations");
+	const char *annotation;
+	json_t *value;
+
+	json_object_foreach(annotations, annotation, value)
+	{
+		const char *hash = text_after(annotation, OTHER_VALUE);
+		char name[KUBE_NAME_MAX];
+		const char *stamp = hash != NULL ? text_of(annotations, joined(name, OTHER_KEY, hash)) : "";
+		const char *space = strchr(stamp, ' ');
+
+		if (space != NULL)
+			make_key(making, space + 1, json_incref(value), "", stamp, object);
+	}
 }
 
 static void
@@ -392,6 +430,7 @@ kube_make_keys(Kube *kube)
 	}
 	json_object_foreach(groups, making.group, object)
 	{
+		make_other_keys(&making);
 		make_leader_keys(&making);
 		for (const Record *record = records; record->key != NULL; record++)
 			make_record_key(&making, record);
@@ -433,7 +472,7 @@ kube_show_keys(Errand *errand)
 
 /* ---------------------------------------------------------------- from writes to patches */
 
-/* Now, and never the same as "before": a patch that changes nothing is no write. */
+/* Now, and never the time in "before": a patch that changes nothing is no write. */
 static json_t *
 new_time(const char *before)
 {
@@ -442,7 +481,7 @@ new_time(const char *before)
 
 	do
 		timestamp_to_text(now_ms++, text);
-	while (strcmp(text, before) == 0);
+	while (text_after(before, text) != NULL);
 	return json_string(text);
 }
 
@@ -555,6 +594,24 @@ record_annotations(const Record *record, const json_t *old, const char *value)
 	return annotations;
 }
 
+static json_t *
+other_annotations(const json_t *old, const WireWrite *write)
+{
+	char key[KUBE_NAME_MAX];
+	char value[KUBE_NAME_MAX];
+	json_t *now;
+	json_t *stamp;
+
+	snprintf(key, sizeof(key), OTHER_KEY "%016" PRIx64, hash_text(write->key));
+	snprintf(value, sizeof(value), OTHER_VALUE "%016" PRIx64, hash_text(write->key));
+	if (write->value == NULL)
+		return json_pack("{s:n, s:n}", key, value);
+	now = new_time(text_of(old, key));
+	stamp = now != NULL ? json_sprintf("%s %s", json_string_value(now), write->key) : NULL;
+	json_decref(now);
+	return json_pack("{s:o, s:s}", key, stamp, value, write->value);
+}
+
 /*
  * A member that took the leader lock while its pod could not be written has its session in the
  * leader object only.  The pod gets it with the member key, which must never be seen without it.
@@ -584,7 +641,7 @@ patch_of(const json_t *object, const char *name, json_t *labels, json_t *annotat
 
 /*
  * A write as a merge patch (RFC 7386) of the object that kube_place() has named; to write a
- * session extends it.  The caller's; NULL: there is no such key here, or no memory.
+ * session extends it.  The caller's; NULL: a text is not UTF-8, or there is no memory.
  */
 json_t *
 kube_patch(const Kube *kube, const KubePlace *place, const WireWrite *write)
@@ -609,8 +666,8 @@ kube_patch(const Kube *kube, const KubePlace *place, const WireWrite *write)
 	if (record_of(write->key)->key != NULL)
 		return patch_of(object, place->name, kube_labels(kube),
 						record_annotations(record_of(write->key), old, write->value));
-	if (session == NULL && strcmp(write->key, "leader") != 0)
-		return NULL;
+	if (!is_of_lease(write->key))
+		return patch_of(object, place->name, kube_labels(kube), other_annotations(old, write));
 	patch = patch_of(object, place->name, kube_labels(kube), leader_annotations(old, write));
 	if (kube_uses_endpoints(kube) && (write->value == NULL || own_pod(kube) != NULL))
 		json_object_set_new(patch, "subsets",

@@ -6,6 +6,10 @@
  * A session of ours has the ephemeral node "sessions/ID".  That holds what the node's other
  * home needs to enter it, and lets a write depend on the session.
  *
+ * A key in one of directories[] has the path that Patroni gives it.  Any other key is a child of
+ * the base node, with "/" and "%" percent-encoded.  ZooKeeper cannot read a whole tree, and this
+ * way a fixed number of listings finds every key.
+ *
  * Invariants:
  *  (1) A session is extended by entering it anew, and a write after that.  A follower
  *      answers a ping by itself and tells its leader later, or never; of a new connection
@@ -44,6 +48,54 @@ static const char *const directories[] = { "", "members", "optime", "sessions", 
 #define NOTE(errand, name) json_object_get((errand)->notes, name)
 
 static void read_nodes(Errand *errand);
+
+/* ---------------------------------------------------------------- names */
+
+/* The entry of directories[] that has the node of a key. */
+static const char *
+directory_of(const char *key)
+{
+	for (int i = 1; directories[i] != NULL; i++)
+	{
+		const char *rest = text_after(key, directories[i]);
+
+		if (rest != NULL && rest[0] == '/')
+			return directories[i];
+	}
+	return "";
+}
+
+/* The name of a key's node.  It may be in "buffer", which has ERRAND_PATH_MAX bytes. */
+static const char *
+key_to_node(const char *key, char *buffer)
+{
+	if (directory_of(key)[0] != '\0')
+		return key;
+	buffer[0] = '\0';
+	for (; *key != '\0'; key++)
+		path_add(buffer, *key == '/' || *key == '%' ? "%%%02X" : "%c", *key);
+	return buffer;
+}
+
+/* The reverse of key_to_node().  The name may begin with a Citus group. */
+static const char *
+node_to_key(const char *name, char *buffer)
+{
+	int group;
+	const char *in_group = citus_key_split(name, &group);
+
+	if (strchr(name, '%') == NULL || directory_of(in_group != NULL ? in_group : name)[0] != '\0')
+		return name;
+	buffer[0] = '\0';
+	while (*name != '\0')
+	{
+		bool is_slash = text_after(name, "%2F") != NULL;
+
+		path_add(buffer, "%c", is_slash ? '/' : *name);
+		name += is_slash || text_after(name, "%25") != NULL ? 3 : 1;
+	}
+	return buffer;
+}
 
 /* ---------------------------------------------------------------- requests */
 
@@ -283,9 +335,11 @@ written(Errand *errand)
 
 /* That it is as it was read, and its session alive. */
 static void
-put_check(ZkBytes *body, const Errand *errand, const char *name)
+put_check(ZkBytes *body, const Errand *errand, const WireCheck *check)
 {
-	const DcsKey *key = errand_key(errand, name);
+	const DcsKey *key = errand_key(errand, check->key);
+	char buffer[ERRAND_PATH_MAX];
+	const char *name = key_to_node(check->key, buffer);
 	char session[ERRAND_PATH_MAX];
 
 	if (key == NULL)
@@ -314,17 +368,20 @@ only_sets(const Errand *errand, const WireWrite *write)
 static void
 put_write(ZkBytes *body, const Errand *errand, const WireWrite *write)
 {
+	char buffer[ERRAND_PATH_MAX];
+	const char *name = key_to_node(write->key, buffer);
+
 	if (only_sets(errand, write))
 	{
-		put_versioned(body, ZK_SET_DATA, errand, write->key, write->value, ANY_VERSION);
+		put_versioned(body, ZK_SET_DATA, errand, name, write->value, ANY_VERSION);
 		return;
 	}
 	put_versioned(body, ZK_SET_DATA, errand, "", "", ANY_VERSION);
 	if (errand_key(errand, write->key) != NULL)
-		put_versioned(body, ZK_DELETE, errand, write->key, NULL, ANY_VERSION);
+		put_versioned(body, ZK_DELETE, errand, name, NULL, ANY_VERSION);
 	if (write->value == NULL)
 		return;
-	put_operation(body, ZK_CREATE, errand, write->key);
+	put_operation(body, ZK_CREATE, errand, name);
 	put_new_node(body, errand, write->value, write->session != NULL);
 }
 
@@ -351,12 +408,14 @@ write_nodes(Errand *errand)
 		errand_fail(errand, WIRE_UNLEASED, "the session has expired");
 	else if (node_of(errand, "members") == NULL)
 		make_directory(errand, "members", directory_made);
+	else if (write->value != NULL && node_of(errand, directory_of(write->key)) == NULL)
+		make_directory(errand, directory_of(write->key), directory_made);
 	else if (write->session == NULL || only_sets(errand, write) ||
 			 zk_connect(errand, &session, write_nodes))
 	{
 		put_versioned(&body, ZK_CHECK, errand, "", NULL, number_of(node_of(errand, ""), "version"));
 		for (int i = 0; i < request->n_checks; i++)
-			put_check(&body, errand, request->checks[i].key);
+			put_check(&body, errand, &request->checks[i]);
 		for (int i = 0; i < request->n_writes; i++)
 			put_write(&body, errand, &request->writes[i]);
 		put_operation(&body, ZK_ERROR, errand, NULL);
@@ -434,6 +493,7 @@ static bool
 get_node(Errand *errand, ZkBytes *reply, const char *name)
 {
 	char session[CLUSTER_SESSION_MAX] = "";
+	char key[ERRAND_PATH_MAX];
 	size_t length;
 	const char *data = zk_get_buffer(reply, &length);
 	int64_t changed = zk_get_number(reply, 16);			  /* czxid, mzxid */
@@ -447,8 +507,9 @@ get_node(Errand *errand, ZkBytes *reply, const char *name)
 							NOTE(errand, "nodes"), name,
 							json_pack("{s:o, s:I}", "value", json_stringn_nocheck(data, length),
 									  "version", (json_int_t) version)) != 0;
-	return !is_key(name) || errand_add_key(errand, name, text_of(node_of(errand, name), "value"),
-										   session, (uint64_t) changed);
+	return !is_key(name) ||
+		   errand_add_key(errand, node_to_key(name, key), text_of(node_of(errand, name), "value"),
+						  session, (uint64_t) changed);
 }
 
 static void

@@ -72,7 +72,7 @@ sub start
 sub place
 {
 	my ($self, $key) = @_;
-	my $suffix = $key =~ /config|history|initialize/ ? '-config' : $key =~ /sync|failover/ ? "-$key" : $self->{use_endpoints} ? '' : '-leader';
+	my $suffix = $key =~ /backup|config|history|initialize/ ? '-config' : $key =~ /sync|failover/ ? "-$key" : $self->{use_endpoints} ? '' : '-leader';
 
 	return "pods/$1", 'status' if $key =~ m{^members/(.*)};
 	return ($self->{use_endpoints} ? 'endpoints' : 'configmaps') . "/$self->{cluster}{scope}$suffix", $key;
@@ -84,7 +84,18 @@ sub get
 	my ($object, $name) = $self->place($key);
 	my $annotations = ($self->call(GET => $object) // return)->{metadata}{annotations};
 
-	return $key eq 'sync' ? JSON::PP::encode_json($annotations) : $annotations->{$name};
+	return $key eq 'sync' ? JSON::PP::encode_json($annotations) : $annotations->{$name} // $self->other_key($key);
+}
+
+# A key for which Patroni has no place.
+sub other_key
+{
+	my ($self, $key) = @_;
+	my ($object) = $self->place('config');
+	my $annotations = ($self->call(GET => $object =~ s/config$/bgw/r) // {})->{metadata}{annotations};
+	my ($name) = grep { /\.key\./ && $annotations->{$_} =~ /^\S+ \Q$key\E$/ } keys %$annotations;
+
+	return $name && $annotations->{ $name =~ s/key/value/r };
 }
 
 # "label:NAME" is a label of the leader's object.
