@@ -110,6 +110,20 @@ only_through src/postgres/session.c '\<PQ(connectdb|connectStart|setdb|ping)[A-Z
 only_through src/postgres/session.c 'session_timeouts[.]h' src/ctl
 only_through src/postgres/program.c '\<(v?fork|posix_spawnp?|popen|system|exec[lv]p?e?)\(' src/ctl
 
+# patroni_ctl changes the DCS through store_update().  Only "remove" deletes keys whatever they hold.
+only_through src/ctl/store.c '\<dcs_submit\(' src/ctl
+only_through src/ctl/store_update.c '\<store_write\(' --exclude=store.c --exclude=ctl.h --exclude=cmd_cluster.c src/ctl
+
+# Each edit is given a lost race and a lost reply.
+untested=$(grep -rh -A1 '^static EditResult$' src/ctl | sed -n 's/^\(edit_[a-z_]*\)(.*/\1/p' |
+	while read -r edit; do grep -q "\"$edit\"" test/ctl/test_store_update.c || echo "$edit"; done)
+if [ -n "$untested" ]; then
+	echo "test/ctl/test_store_update.c has no row for: $untested"
+	failed=$((failed + 1))
+else
+	passed=$((passed + 1))
+fi
+
 unlisted=
 for source in src/*/*.c src/*/*/*.c; do
 	case " $* " in

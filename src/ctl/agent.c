@@ -17,12 +17,12 @@
 #include "base/privilege.h"
 #include "cluster/text.h"
 #include "command/rolling.h"
+#include "ctl/store_update.h"
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
 #include "postgres/session.h"
 
-#define WATCH_MS 10000 /* for the view to show a write */
-#define POLL_US	 5000
+#define POLL_US 5000
 
 static void
 kill_process_group(int signal_number)
@@ -102,46 +102,13 @@ agent_wait(Agent *agent, int timeout_ms)
 	agent->version = view->rolling_version;
 }
 
-static ClusterKey
-find_key(const Store *store, const char *name)
+/* A lost race is routine for an agent; a failure of the DCS is logged. */
+static bool
+is_written(DcsOutcome outcome, const char *name, const Error *error)
 {
-	ClusterKey key;
-
-	for (int i = 0; store_key(store, i, &key); i++)
-		if (key.value != NULL && strcmp(key.name, name) == 0)
-			return key;
-	return (ClusterKey){ 0 };
-}
-
-/* Compare and swap, then wait until the view shows the winner.  Frees "text". */
-static DcsOutcome
-swap_key(Agent *agent, const char *name, char *text, uint64_t version)
-{
-	DcsOutcome outcome;
-	int64_t until_ms;
-	Error error;
-
-	if (text == NULL)
-		return DCS_NOT_SENT;
-	outcome =
-		store_write(agent->store, version != 0 ? DCS_PUT : DCS_CREATE, name, text, version, &error);
-	free(text);
 	if (outcome != DCS_DONE && outcome != DCS_LOST_RACE)
-	{
-		ctl_warn("could not write DCS key \"%s\": %s", name, error.message);
-		return outcome;
-	}
-	until_ms = clock_now_ms() + WATCH_MS;
-	while (find_key(agent->store, name).version == version && clock_now_ms() < until_ms)
-		store_wait(agent->store, 100);
-	return outcome;
-}
-
-static json_t *
-position_of(const json_t *record)
-{
-	return json_pack("[sssb]", text_of(record, "id"), text_of(record, "state"),
-					 text_of(record, "phase"), json_is_true(json_object_get(record, "cancel")));
+		ctl_warn("could not write DCS key \"%s\": %s", name, error->message);
+	return outcome == DCS_DONE;
 }
 
 /*
@@ -152,29 +119,12 @@ position_of(const json_t *record)
 bool
 agent_update(Agent *agent, json_t *patch)
 {
-	json_t *expected = position_of(agent->record);
-	DcsOutcome outcome = DCS_LOST_RACE;
+	Error error;
+	DcsOutcome outcome = store_patch_record(agent->store, agent->record, patch, &error);
 
-	while (outcome == DCS_LOST_RACE)
-	{
-		json_t *record = json_deep_copy(agent->record);
-		json_t *position = position_of(record);
-
-		if (!rolling_is_running(record) || !json_equal(position, expected) ||
-			json_object_update_recursive(record, patch) != 0)
-			outcome = DCS_NOT_SENT;
-		else if (json_equal(record, agent->record))
-			outcome = DCS_DONE;
-		else
-			outcome =
-				swap_key(agent, ROLLING_KEY, json_dumps(record, JSON_COMPACT), agent->version);
-		json_decref(position);
-		json_decref(record);
-		agent_wait(agent, 0);
-	}
-	json_decref(expected);
 	json_decref(patch);
-	return outcome == DCS_DONE;
+	agent_wait(agent, 0);
+	return is_written(outcome, ROLLING_KEY, &error);
 }
 
 /*
@@ -184,12 +134,12 @@ agent_update(Agent *agent, json_t *patch)
 bool
 agent_swap(Agent *agent, const json_t *expected, json_t *patch)
 {
-	json_t *record = expected == agent->record ? json_deep_copy(expected) : NULL;
-	bool ok =
-		json_object_update_recursive(record, patch) == 0 &&
-		swap_key(agent, ROLLING_KEY, json_dumps(record, JSON_COMPACT), agent->version) == DCS_DONE;
+	json_auto_t *record = expected == agent->record ? json_deep_copy(expected) : NULL;
+	Error error;
+	bool ok = json_object_update_recursive(record, patch) == 0 &&
+			  is_written(store_swap_json(agent->store, ROLLING_KEY, record, agent->version, &error),
+						 ROLLING_KEY, &error);
 
-	json_decref(record);
 	json_decref(patch);
 	agent_wait(agent, 0);
 	return ok;
@@ -199,19 +149,19 @@ agent_swap(Agent *agent, const json_t *expected, json_t *patch)
 bool
 agent_put_key(Agent *agent, const char *name, const json_t *value)
 {
+	uint64_t version = store_find(agent->store, name).version;
 	Error error;
+	DcsOutcome outcome = value != NULL ? store_swap_json(agent->store, name, value, version, &error)
+									   : store_set(agent->store, name, NULL, &error);
 
-	if (value == NULL)
-		return store_write(agent->store, DCS_DELETE, name, NULL, 0, &error) == DCS_DONE;
-	return swap_key(agent, name, json_dumps(value, JSON_COMPACT),
-					find_key(agent->store, name).version) == DCS_DONE;
+	return is_written(outcome, name, &error);
 }
 
 /* The JSON in a key, which the caller frees; NULL if there is none. */
 json_t *
 agent_get_key(const Store *store, const char *name)
 {
-	const char *text = find_key(store, name).value;
+	const char *text = store_find(store, name).value;
 
 	return text != NULL ? json_loads(text, 0, NULL) : NULL;
 }
@@ -242,14 +192,9 @@ agent_is_paused(const Agent *agent)
 static bool
 write_pause(Agent *agent, bool is_paused)
 {
-	json_t *config = agent_get_key(agent->store, "config");
-	bool ok = ctl_setting_is_on(config, "pause") == is_paused;
+	Error error;
 
-	if (!ok && (is_paused ? json_object_set_new(config, "pause", json_true())
-						  : json_object_del(config, "pause")) == 0)
-		ok = agent_put_key(agent, "config", config);
-	json_decref(config);
-	return ok;
+	return is_written(store_set_pause(agent->store, is_paused, &error), "config", &error);
 }
 
 /* An operator's pause is not taken over, because the operation would have to end it. */
@@ -348,6 +293,8 @@ agent_request_start(Agent *agent)
 	char arguments[] = "{}";
 	MemberRequest request = { .command = "restart", .arguments_json = arguments };
 	char key[CLUSTER_NAME_MAX + 16];
+	Error error;
+	char *text;
 
 	if (clock_now_ms() < next_ms || agent_server_runs(agent->settings.data_dir) ||
 		(last != NULL && last->id[0] != '\0' && !last->is_done))
@@ -355,7 +302,12 @@ agent_request_start(Agent *agent)
 	next_ms = clock_now_ms() + 1000;
 	snprintf(request.id, sizeof(request.id), "agent-%llx", (unsigned long long) clock_wall_ms());
 	snprintf(key, sizeof(key), "requests/%s", agent->settings.name);
-	(void) swap_key(agent, key, request_to_text(&request), last != NULL ? last->version : 0);
+	text = request_to_text(&request);
+	if (text != NULL)
+		(void) is_written(
+			store_swap(agent->store, key, text, last != NULL ? last->version : 0, &error), key,
+			&error);
+	free(text);
 }
 
 /* Does the supervisor leave the server alone? */

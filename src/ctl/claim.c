@@ -16,6 +16,7 @@
 #include "command/rolling.h"
 #include "ctl/agent.h"
 #include "ctl/cluster_health.h"
+#include "ctl/store_update.h"
 
 /* The operation that has the claim; OPERATION_COUNT if there is none. */
 OperationId
@@ -47,8 +48,7 @@ claim_release(const CtlCluster *cluster)
 	Error error;
 
 	return !cluster_find_key(cluster, OPERATION_CLAIM_KEY, &key) ||
-		   store_write(cluster->store, DCS_DELETE, OPERATION_CLAIM_KEY, NULL, key.version,
-					   &error) == DCS_DONE ||
+		   store_swap(cluster->store, OPERATION_CLAIM_KEY, NULL, key.version, &error) == DCS_DONE ||
 		   ctl_refuse("could not record the end of the operation, run the command again: %s",
 					  error.message);
 }
@@ -59,9 +59,8 @@ write_claim(const CtlCluster *cluster, OperationId id, bool owns_pause)
 	char host[HOST_NAME_MAX + 1] = "";
 	DcsOutcome outcome;
 	ClusterKey key;
-	json_t *claim;
+	json_auto_t *claim = NULL;
 	Error error;
-	char *text;
 
 	if (!cluster_find_key(cluster, OPERATION_CLAIM_KEY, &key))
 		key.version = 0;
@@ -70,13 +69,7 @@ write_claim(const CtlCluster *cluster, OperationId id, bool owns_pause)
 		json_pack("{s:s, s:o?, s:b}", "operation", operation_table[id].stored, "owner",
 				  json_sprintf("process %d on %s", (int) getpid(), host), "owns_pause", owns_pause);
 	rolling_set_time(claim, "started_at", clock_wall_ms());
-	text = json_dumps(claim, JSON_COMPACT);
-	json_decref(claim);
-	if (text == NULL)
-		return ctl_refuse("out of memory");
-	outcome = store_write(cluster->store, key.version != 0 ? DCS_PUT : DCS_CREATE,
-						  OPERATION_CLAIM_KEY, text, key.version, &error);
-	free(text);
+	outcome = store_swap_json(cluster->store, OPERATION_CLAIM_KEY, claim, key.version, &error);
 	return outcome == DCS_DONE ||
 		   ctl_refuse("could not record the operation, run the command again: %s",
 					  outcome == DCS_LOST_RACE ? "another one has just begun" : error.message);

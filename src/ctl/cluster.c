@@ -15,6 +15,7 @@
 
 #include "cluster/citus_groups.h"
 #include "ctl/admit.h"
+#include "ctl/store_update.h"
 
 static json_t *
 load_json(const char *text, json_type type)
@@ -374,15 +375,13 @@ cluster_set_pause(const CtlCluster *cluster, bool is_paused)
 	const CtlGroup *group = &cluster->groups[0];
 	DcsOutcome outcome;
 	Error error;
-	char *text;
 
 	if (is_paused)
 		json_object_set_new(group->config, "pause", json_true());
 	else
 		json_object_del(group->config, "pause");
-	text = json_dumps(group->config, JSON_COMPACT);
-	outcome = store_write(cluster->store, DCS_PUT, "config", text, group->view.config_seen, &error);
-	free(text);
+	outcome =
+		store_swap_json(cluster->store, "config", group->config, group->view.config_seen, &error);
 	return outcome == DCS_DONE ||
 		   ctl_refuse("Could not %s the cluster: %s", is_paused ? "pause" : "resume",
 					  outcome == DCS_LOST_RACE ? "its configuration has just changed"

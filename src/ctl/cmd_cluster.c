@@ -14,6 +14,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "ctl/store_update.h"
 
 #define POLL_S			  1
 #define REMOVE_ROUNDS_MAX 3
@@ -256,7 +257,7 @@ prepare_config_for_restore(const CtlCluster *cluster)
 		text = json_dumps(group->config, JSON_COMPACT);
 		error_set(&error, "out of memory");
 		if (text != NULL)
-			outcome = store_write(cluster->store, DCS_PUT, "config", text, group->view.config_seen, &error);
+			outcome = store_swap(cluster->store, "config", text, group->view.config_seen, &error);
 		free(text);
 		if (outcome != DCS_DONE)
 			return ctl_refuse("could not remove \"pause\" and \"standby_cluster\" from the dynamic "
@@ -279,8 +280,7 @@ record_removal(const Ctl *ctl, const CtlCluster *cluster)
 		return false;
 	is_built_in = strcmp(settings.dcs_driver, "raft") == 0;
 	settings_free(&settings);
-	return !is_built_in ||
-		   store_write(cluster->store, DCS_PUT, STORE_REMOVED_KEY, "{}", 0, &error) == DCS_DONE ||
+	return !is_built_in || store_set(cluster->store, STORE_REMOVED_KEY, "{}", &error) == DCS_DONE ||
 		   ctl_refuse("could not record the removal, run the command again: %s", error.message);
 }
 

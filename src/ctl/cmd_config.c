@@ -22,6 +22,7 @@
 #include "ctl/admit.h"
 #include "ctl/backup/backup.h"
 #include "ctl/schedule.h"
+#include "ctl/store_update.h"
 #include "postgres/program.h"
 
 #define TEXT_SIZE_MAX (1024 * 1024)
@@ -393,8 +394,8 @@ apply_change(Ctl *ctl, CtlCluster *cluster, const json_t *config, const char *be
 		free(text);
 		return CTL_EXIT_ERROR;
 	}
-	outcome = store_write(cluster->store, DCS_PUT, "config", text,
-						  cluster->groups[0].view.config_seen, &error);
+	outcome =
+		store_swap(cluster->store, "config", text, cluster->groups[0].view.config_seen, &error);
 	free(text);
 	if (outcome == DCS_LOST_RACE)
 		return ctl_fail("Config modification aborted due to concurrent changes");

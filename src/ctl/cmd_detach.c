@@ -28,18 +28,18 @@
 #include "cluster/roster.h"
 #include "config/own_store.h"
 #include "ctl/admit.h"
-#include "ctl/setup/debian_cluster.h"
 #include "ctl/local_server.h"
 #include "ctl/node/node_file.h"
 #include "ctl/services.h"
+#include "ctl/setup/debian_cluster.h"
+#include "ctl/store_update.h"
 #include "postgres/backup/archive_backlog.h"
 #include "postgres/plain_conf.h"
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
 
-#define WAIT_MS	 60000
-#define POLL_US	 20000
-#define ATTEMPTS 5 /* to write a key that the leader also writes */
+#define WAIT_MS 60000
+#define POLL_US 20000
 
 #define START_HINT "Start patroni_supervisor if it is not running."
 
@@ -200,22 +200,6 @@ is_admitted(const Detach *detach, Error *error)
 		   error_set(error, "nothing was changed");
 }
 
-static bool
-put_json(const Detach *detach, const char *name, const json_t *value, uint64_t version,
-		 Error *error)
-{
-	char *text = json_dumps(value, JSON_COMPACT | JSON_SORT_KEYS);
-	DcsOutcome outcome = DCS_NOT_SENT;
-
-	error_set(error, "out of memory");
-	if (text != NULL)
-		outcome = store_write(detach->cluster->store, DCS_PUT, name, text, version, error);
-	free(text);
-	if (outcome == DCS_LOST_RACE)
-		error_set(error, "it was changed concurrently");
-	return outcome == DCS_DONE || error_wrap(error, "could not write the key \"%s\"", name);
-}
-
 /* Invariant 2. */
 static bool
 pause_cluster(const Detach *detach, Error *error)
@@ -228,9 +212,8 @@ pause_cluster(const Detach *detach, Error *error)
 					  "Run this command again when the cluster is initialized.");
 	if (!group_is_paused(group))
 	{
-		json_object_set_new(group->config, "pause", json_true());
-		if (!put_json(detach, "config", group->config, group->view.config_version, error))
-			return false;
+		if (store_set_pause(detach->cluster->store, true, error) != DCS_DONE)
+			return error_wrap(error, "could not pause the cluster");
 		puts("Paused the cluster.");
 	}
 	while (!is_unfenced(detach) && clock_now_ms() < until_ms)
@@ -307,16 +290,6 @@ wait_for_worker(pid_t worker)
 		fprintf(stderr, "Warning: the patroni worker (PID %d) has not exited\n", (int) worker);
 }
 
-static bool
-delete_key(const Detach *detach, DcsOperation operation, const char *key, const char *value,
-		   Error *error)
-{
-	DcsOutcome outcome = store_write(detach->cluster->store, operation, key, value, 0, error);
-
-	return outcome == DCS_DONE || outcome == DCS_LOST_RACE ||
-		   error_wrap(error, "could not delete the key \"%s\"", key);
-}
-
 /* The leader enters every member with a key in the roster, so that key goes first. */
 static bool
 leave_cluster(Detach *detach, Error *error)
@@ -324,7 +297,8 @@ leave_cluster(Detach *detach, Error *error)
 	const char *name = detach->settings.name;
 	const CtlMember *self;
 	char member_key[CLUSTER_NAME_MAX + 16];
-	bool ok = false;
+	json_auto_t *patch = json_pack("{s:n}", name);
+	Store *store;
 
 	if (!read_cluster(detach, error))
 		return false;
@@ -332,20 +306,13 @@ leave_cluster(Detach *detach, Error *error)
 	if (self != NULL && strcmp(self->known.node_id, detach->page->node_id) != 0)
 		return true; /* another node has the name by now */
 	snprintf(member_key, sizeof(member_key), "members/%s", name);
-	if ((is_leader(detach) && !delete_key(detach, DCS_RELEASE_LEADER, "leader", name, error)) ||
-		(self != NULL && !delete_key(detach, DCS_DELETE, member_key, NULL, error)))
+	store = detach->cluster->store;
+	if ((is_leader(detach) && store_release_leader(store, name, error) != DCS_DONE) ||
+		(self != NULL && store_set(store, member_key, NULL, error) != DCS_DONE) ||
+		!store_read(store, ROSTER_KEY, error) ||
+		store_patch(store, ROSTER_KEY, patch, error) != DCS_DONE)
 		return false;
-	for (int i = 0; i < ATTEMPTS && !ok && read_cluster(detach, error); i++)
-	{
-		ClusterKey key = { 0 };
-		json_t *roster =
-			roster_read(cluster_find_key(detach->cluster, ROSTER_KEY, &key) ? key.value : NULL);
-
-		ok = json_object_del(roster, name) != 0 ||
-			 put_json(detach, ROSTER_KEY, roster, key.version, error);
-		json_decref(roster);
-	}
-	return ok;
+	return read_cluster(detach, error);
 }
 
 static bool

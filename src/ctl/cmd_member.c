@@ -17,6 +17,7 @@
 
 #include "base/clock.h"
 #include "cluster/text.h"
+#include "ctl/store_update.h"
 
 #define REINIT_POLL_S 2
 #define REINIT_UNCHANGED_MAX 30
@@ -563,10 +564,9 @@ flush_switchover(Ctl *ctl, CtlCluster *cluster)
 	ctl_warn("Failing over to DCS");
 	ctl_timestamp(now, true);
 	printf("%s Could not find any accessible member of cluster %s\n", now, cluster->name);
-	if (store_write(cluster->store, DCS_PUT, "failover", "{}", cluster->groups[0].view.failover.version,
-					&error) != DCS_DONE)
-		return ctl_fail("could not clear the scheduled switchover in the DCS: %s",
-						error.message[0] != '\0' ? error.message : "it was changed concurrently");
+	if (store_swap(cluster->store, "failover", "{}", cluster->groups[0].view.failover.version,
+				   &error) != DCS_DONE)
+		return ctl_fail("could not clear the scheduled switchover in the DCS: %s", error.message);
 	return CTL_EXIT_OK;
 }
 

@@ -20,10 +20,10 @@
 #include "ctl/admit.h"
 #include "ctl/agent.h"
 #include "ctl/phases.h"
+#include "ctl/store_update.h"
 #include "ctl/upgrade/upgrade_report.h"
 
 #define POLL_US		 250000
-#define WRITE_TRIES	 10	   /* the supervisors write the same key */
 #define UNSEEN_MS	 60000 /* for some supervisor to begin */
 #define UNREADABLE_S 60
 
@@ -54,50 +54,29 @@ report_refusal(const Answer *answer)
 static int
 write_record(Ctl *ctl, RollingRequest *request, const char *canceled)
 {
-	DcsOutcome outcome = DCS_LOST_RACE;
+	CtlCluster *cluster = cluster_load(ctl, ctl->scope);
+	DcsOutcome outcome;
 	Error error;
 
-	for (int i = 0; i < WRITE_TRIES && outcome == DCS_LOST_RACE; i++)
+	if (cluster == NULL ||
+		(request != NULL &&
+		 !admit(ctl, cluster, rolling_intent(request->operation, request->agent_fields), NULL)))
 	{
-		CtlCluster *cluster = cluster_load(ctl, ctl->scope);
-		const ClusterView *view;
-		Answer answer;
-		char *text;
-
-		if (cluster == NULL)
-			return CTL_EXIT_ERROR;
-		view = &cluster->groups[0].view;
-		if (request != NULL)
-		{
-			if (!admit(ctl, cluster, rolling_intent(request->operation, request->agent_fields),
-					   NULL))
-			{
-				cluster_unload(cluster);
-				return CTL_EXIT_ERROR;
-			}
-			request->is_paused = group_is_paused(&cluster->groups[0]);
-			request->wall_ms = clock_wall_ms();
-			text = rolling_begin(request, view, &answer);
-		}
-		else
-			text = rolling_cancel(view, canceled, clock_wall_ms(), &answer);
-		if (text == NULL)
-		{
-			cluster_unload(cluster);
-			return report_refusal(&answer);
-		}
-		outcome = store_write(cluster->store, view->rolling_version != 0 ? DCS_PUT : DCS_CREATE,
-							  ROLLING_KEY, text, view->rolling_version, &error);
-		free(text);
 		cluster_unload(cluster);
+		return CTL_EXIT_ERROR;
 	}
-	if (outcome == DCS_LOST_RACE)
-		return ctl_fail("Other clients keep changing the operation. Try again");
-	if (outcome != DCS_DONE)
-		return ctl_fail("The request %s written to the DCS: %s",
-						outcome == DCS_UNKNOWN ? "may or may not have been" : "was not",
-						error.message);
-	return CTL_EXIT_OK;
+	if (request != NULL)
+	{
+		request->is_paused = group_is_paused(&cluster->groups[0]);
+		request->wall_ms = clock_wall_ms();
+		outcome = store_begin_record(cluster->store, request, &error);
+	}
+	else
+		outcome = store_cancel_record(cluster->store, canceled, &error);
+	cluster_unload(cluster);
+	if (outcome != DCS_DONE && outcome != DCS_LOST_RACE)
+		return ctl_fail("Could not write the request to the DCS: %s", error.message);
+	return outcome == DCS_DONE || ctl_report(&error) ? CTL_EXIT_OK : CTL_EXIT_ERROR;
 }
 
 /* Write the record, and withdraw it if a conflicting operation has begun at the same time. */

@@ -18,6 +18,7 @@
 #include <string.h>
 
 #include "ctl/admit.h"
+#include "ctl/store_update.h"
 
 /* The configuration first: it has the pause. */
 static const char *const lasting_keys[] = {
@@ -53,15 +54,10 @@ copy_keys(const Move *move)
 {
 	for (const char *const *name = lasting_keys; *name != NULL; name++)
 	{
-		const char *value = NULL;
-		ClusterKey key;
 		Error error;
 
-		for (int i = 0; store_key(move->old->store, i, &key); i++)
-			if (strcmp(key.name, *name) == 0)
-				value = key.value;
-		if (store_write(move->new->store, value != NULL ? DCS_PUT : DCS_DELETE, *name, value, 0,
-						&error) != DCS_DONE)
+		if (store_set(move->new->store, *name, store_find(move->old->store, *name).value, &error) !=
+			DCS_DONE)
 			return ctl_refuse("Could not write \"%s\" to the new DCS: %s", *name, error.message);
 	}
 	return true;

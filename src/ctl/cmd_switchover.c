@@ -14,6 +14,7 @@
 #include "base/clock.h"
 #include "cluster/voters.h"
 #include "ctl/lost_primary.h"
+#include "ctl/store_update.h"
 #include "ha/patience.h"
 
 typedef struct Change
@@ -263,7 +264,7 @@ write_to_store(const Change *change)
 	text = failover_to_text(&request);
 	if (text == NULL)
 		return false;
-	outcome = store_write(change->cluster->store, DCS_PUT, "failover", text, 0, &error);
+	outcome = store_set(change->cluster->store, "failover", text, &error);
 	free(text);
 	if (outcome != DCS_DONE)
 		ctl_fail("could not write the request to the DCS: %s", error.message);

@@ -15,6 +15,7 @@
 
 #include "cluster/text.h"
 #include "cluster/voters.h"
+#include "ctl/store_update.h"
 
 #define ASK_TIMEOUT_MS 2000
 #define WAIT_S		   60
@@ -126,7 +127,7 @@ end_lease(Ctl *ctl, const CtlCluster *cluster)
 	text = voters_to_text(&voters);
 	if (text == NULL)
 		return ctl_refuse("out of memory");
-	outcome = store_write(cluster->store, DCS_PUT, "voters", text, view->voters_seen, &error);
+	outcome = store_swap(cluster->store, "voters", text, view->voters_seen, &error);
 	free(text);
 	if (outcome == DCS_LOST_RACE)
 		puts("The failover is requested, but was not forced: a member has changed the /voters key");

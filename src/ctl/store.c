@@ -143,7 +143,7 @@ store_wait(Store *store, int timeout_ms)
 	store_turn(store, clock_now_ms() + timeout_ms);
 }
 
-/* Write one key and wait for the end of it. */
+/* Send one request and wait for its outcome.  Commands use store_update.h instead. */
 DcsOutcome
 store_write(Store *store, DcsOperation operation, const char *key, const char *value,
 			uint64_t version, Error *error)
@@ -167,7 +167,5 @@ store_write(Store *store, DcsOperation operation, const char *key, const char *v
 	while (!store->has_reply)
 		store_turn(store, clock_now_ms() + STORE_WAIT_MS);
 	*error = store->reply.error;
-	if (store->reply.outcome == DCS_UNKNOWN && operation != DCS_READ)
-		ctl_set_outcome(ANSWER_UNCERTAIN, NULL);
 	return store->reply.outcome;
 }

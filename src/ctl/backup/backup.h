@@ -28,7 +28,6 @@ typedef struct BackupSession
 	CtlCluster *cluster; /* owned */
 	json_t *config;		 /* owned; the dynamic configuration */
 	json_t *state;		 /* owned; the key "backup" */
-	uint64_t version;	 /* of that key; 0 = absent */
 	BackupFacts facts;	 /* all are replaced by backup_wait() and backup_patch() */
 } BackupSession;
 

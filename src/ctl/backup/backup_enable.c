@@ -17,6 +17,7 @@
 #include "cluster/citus_groups.h"
 #include "cluster/text.h"
 #include "command/rolling.h"
+#include "ctl/store_update.h"
 #include "postgres/backup/repository_owner.h"
 
 #define MEMBER_TIMEOUT_MS 120000
@@ -111,31 +112,23 @@ wait_for_pending_restarts(BackupSession *session, const json_t *restarts)
 static bool
 write_section(BackupSession *session, json_t *section)
 {
-	json_t *config = json_deep_copy(session->config);
+	json_auto_t *config = json_deep_copy(session->config);
 	json_t *parameters = json_object_get(json_object_get(config, "postgresql"), "parameters");
 	DcsOutcome outcome = DCS_DONE;
 	Error error;
-	char *text;
 
 	/* these would take precedence; the trial has shown that the command is empty */
 	if (strcmp(text_of(parameters, "archive_mode"), "always") != 0)
 		json_object_del(parameters, "archive_mode");
 	json_object_del(parameters, "archive_command");
-	text =
-		json_object_set(config, "backup", section) == 0 ? json_dumps(config, JSON_COMPACT) : NULL;
-	error_set(&error, "out of memory");
-	if (text == NULL)
-		outcome = DCS_NOT_SENT;
-	else if (!json_equal(config, session->config))
-		outcome = store_write(session->cluster->store, DCS_PUT, "config", text,
-							  session->facts.view->config_seen, &error);
-	json_decref(config);
-	free(text);
+	if (json_object_set(config, "backup", section) != 0)
+		return ctl_refuse("out of memory");
+	if (!json_equal(config, session->config))
+		outcome = store_swap_config(session->cluster->store, session->ctl, config,
+									session->facts.view->config_seen, &error);
 	backup_wait(session, 0);
 	return outcome == DCS_DONE ||
-		   ctl_refuse("could not change the dynamic configuration: %s",
-					  outcome == DCS_LOST_RACE ? "another client has just changed it"
-											   : error.message);
+		   ctl_refuse("could not change the dynamic configuration: %s", error.message);
 }
 
 /* Restart the members with a pending restart, or follow the rolling restart in progress. */

@@ -13,25 +13,21 @@
 
 #include "cluster/text.h"
 #include "config/isolated.h"
+#include "ctl/store_update.h"
 
 /* Call this whenever the leader finds that it owns the repository.  False: see "error". */
 bool
 backup_end_isolation(BackupSession *session, const char *repository, Error *error)
 {
-	json_t *config;
-	char *text;
-	bool ok;
+	json_auto_t *config = NULL;
 
 	if (strcmp(text_of(session->config, ISOLATION_KEY), repository) != 0)
 		return true;
 	config = json_deep_copy(session->config);
-	text = json_object_del(config, ISOLATION_KEY) == 0 ? json_dumps(config, JSON_COMPACT) : NULL;
-	ok = text != NULL && store_write(session->cluster->store, DCS_PUT, "config", text,
-									 session->facts.view->config_seen, error) == DCS_DONE;
-	free(text);
-	json_decref(config);
-	if (!ok)
-		return error_set(error, "could not write to the DCS");
+	json_object_del(config, ISOLATION_KEY);
+	if (store_swap_json(session->cluster->store, "config", config, session->facts.view->config_seen,
+						error) != DCS_DONE)
+		return error_wrap(error, "could not write to the DCS");
 	puts("this cluster has replaced the original, and is no longer isolated");
 	return true;
 }

@@ -12,8 +12,7 @@
 #include "base/clock.h"
 #include "cluster/text.h"
 #include "ctl/cluster_health.h"
-
-#define WRITE_TIMEOUT_MS 30000
+#include "ctl/store_update.h"
 
 /* Take in what has changed in the DCS, waiting at most so long for it. */
 void
@@ -32,7 +31,6 @@ backup_wait(BackupSession *session, int timeout_ms)
 	json_decref(session->state);
 	session->config = json_loads(view->config_json != NULL ? view->config_json : "{}", 0, NULL);
 	session->state = json_loads(key.value, 0, NULL);
-	session->version = key.version;
 	session->facts = (BackupFacts){
 		.section = json_object_get(session->config, "backup"),
 		.state = session->state,
@@ -65,44 +63,19 @@ backup_close(BackupSession *session)
 	cluster_unload(session->cluster);
 }
 
-static DcsOutcome
-write_patched(BackupSession *session, const json_t *patch, Error *error)
-{
-	json_t *state =
-		json_is_object(session->state) ? json_deep_copy(session->state) : json_pack("{}");
-	char *text = config_change_patch(state, patch) ? json_dumps(state, JSON_COMPACT) : NULL;
-	DcsOutcome outcome = DCS_NOT_SENT;
-
-	if (text == NULL)
-		error_set(error, "out of memory");
-	else if (json_equal(state, session->state))
-		outcome = DCS_DONE;
-	else
-		outcome = store_write(session->cluster->store, session->version != 0 ? DCS_PUT : DCS_CREATE,
-							  BACKUP_KEY, text, session->version, error);
-	json_decref(state);
-	free(text);
-	return outcome;
-}
-
 /* Merge a patch into the key by compare-and-swap; null removes.  Steals the reference. */
 bool
 backup_patch(BackupSession *session, json_t *patch)
 {
-	int64_t deadline_ms = clock_now_ms() + WRITE_TIMEOUT_MS;
 	DcsOutcome outcome;
 	Error error;
 
 	backup_wait(session, 0);
-	do
-	{
-		outcome = write_patched(session, patch, &error);
-		backup_wait(session, outcome == DCS_DONE ? 0 : 200);
-	} while (outcome != DCS_DONE && clock_now_ms() < deadline_ms);
+	outcome = store_patch(session->cluster->store, BACKUP_KEY, patch, &error);
+	backup_wait(session, 0);
 	json_decref(patch);
 	return outcome == DCS_DONE ||
-		   ctl_refuse("could not write the DCS key \"" BACKUP_KEY "\": %s",
-					  outcome == DCS_LOST_RACE ? "other clients keep changing it" : error.message);
+		   ctl_refuse("could not write the DCS key \"" BACKUP_KEY "\": %s", error.message);
 }
 
 /* Ask the leader for a backup that begins after now.  Returns the request's number; 0 on failure. */

@@ -19,8 +19,8 @@
 #include "config/hba_members.h"
 #include "config/node_list.h"
 #include "ctl/admit.h"
-#include "ctl/host_name.h"
 #include "ctl/cmd_store.h"
+#include "ctl/host_name.h"
 #include "ctl/node/node_citus.h"
 #include "ctl/node/node_groups.h"
 #include "ctl/node/node_plan.h"
@@ -28,6 +28,7 @@
 #include "ctl/proxy/proxy.h"
 #include "ctl/rotate/rotate.h"
 #include "ctl/rotate/sealing_key.h"
+#include "ctl/store_update.h"
 
 #define DEFAULT_WAIT_SECONDS 300
 
@@ -232,8 +233,7 @@ write_list(Nodes *nodes)
 
 	error_set(&error, cluster != NULL ? "out of memory" : "it is unreachable");
 	if (text != NULL && cluster != NULL)
-		outcome = store_write(cluster->store, nodes->version != 0 ? DCS_PUT : DCS_CREATE,
-							  NODE_LIST_KEY, text, nodes->version, &error);
+		outcome = store_swap(cluster->store, NODE_LIST_KEY, text, nodes->version, &error);
 	if (cluster != nodes->cluster)
 		cluster_unload(cluster);
 	free(text);

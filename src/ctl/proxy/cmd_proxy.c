@@ -22,9 +22,10 @@
 #include "cluster/text.h"
 #include "config/proxies.h"
 #include "config/seal.h"
-#include "ctl/rotate/sealing_key.h"
 #include "ctl/certificate.h"
 #include "ctl/cluster_health.h"
+#include "ctl/rotate/sealing_key.h"
+#include "ctl/store_update.h"
 #include "postgres/drivers.h"
 
 #define PEM_SIZE_MAX   ((size_t) 1024 * 1024)
@@ -176,31 +177,9 @@ replace_instances(Proxy *proxy, Error *error)
 static bool
 write_config(const Proxy *proxy, Error *error)
 {
-	const CtlGroup *group = &proxy->cluster->groups[0];
-	char *before = format_json(group->config);
-	char *after = format_json(proxy->config);
-	DcsOutcome outcome;
-	ConfigProblems problems;
-	bool ok = false;
-
-	config_problems_init(&problems);
-	if (after == NULL)
-		error_set(error, "out of memory");
-	else if (!dynamic_validate(after, before, &problems))
-		error_set(error, "%s", config_problems_first_error(&problems)->message);
-	else if (dynamic_size_fits(after, before, store_section(proxy->ctl->document), error))
-	{
-		outcome = store_write(proxy->cluster->store, DCS_PUT, "config", after,
-							  group->view.config_seen, error);
-		if (outcome == DCS_LOST_RACE)
-			error_set(error, "it was changed concurrently");
-		error_hint(error, "Repeat the command.");
-		ok = outcome == DCS_DONE;
-	}
-	config_problems_free(&problems);
-	free(before);
-	free(after);
-	return ok || error_wrap(error, "could not change the dynamic configuration");
+	return store_swap_config(proxy->cluster->store, proxy->ctl, proxy->config,
+							 proxy->cluster->groups[0].view.config_seen, error) == DCS_DONE ||
+		   error_wrap(error, "could not change the dynamic configuration");
 }
 
 /* ---------------------------------------------------------------- add */

@@ -22,6 +22,7 @@
 #include "ctl/agent.h"
 #include "ctl/backup/backup.h"
 #include "ctl/site/site_operation.h"
+#include "ctl/store_update.h"
 #include "postgres/backup/backup_catalog.h"
 #include "postgres/data_owner.h"
 #include "postgres/replace/kept_data.h"
@@ -432,17 +433,13 @@ static void
 mark_reported(Ctl *ctl, json_t *record)
 {
 	CtlCluster *cluster = cluster_load(ctl, ctl->scope);
-	json_t *current = cluster != NULL ? rolling_read(&cluster->groups[0].view) : NULL;
-	char *text = NULL;
+	json_auto_t *current = cluster != NULL ? rolling_read(&cluster->groups[0].view) : NULL;
 	Error error;
 
 	if (cluster != NULL && json_equal(current, record) &&
-		json_object_set_new(current, "reported", json_true()) == 0 &&
-		(text = json_dumps(current, JSON_COMPACT)) != NULL)
-		(void) store_write(cluster->store, DCS_PUT, ROLLING_KEY, text,
-						   cluster->groups[0].view.rolling_version, &error);
-	free(text);
-	json_decref(current);
+		json_object_set_new(current, "reported", json_true()) == 0)
+		(void) store_swap_json(cluster->store, ROLLING_KEY, current,
+							   cluster->groups[0].view.rolling_version, &error);
 	cluster_unload(cluster);
 }
 

@@ -18,6 +18,7 @@
 #include "config/node_list.h"
 #include "ctl/admit.h"
 #include "ctl/cluster_health.h"
+#include "ctl/store_update.h"
 
 #define DEFAULT_TIMEOUT_S 300
 #define PASSWORD_DIGITS	  32
@@ -149,7 +150,7 @@ record_revoked(Rotate *rotate)
 		json_array_append(revoked, json_object_get(node, "name"));
 		rotation_ack_key(text_of(node, "name"), key);
 		if (rotate_key(rotate, key).value != NULL)
-			(void) store_write(rotate->store, DCS_DELETE, key, NULL, 0, &ignored);
+			(void) store_set(rotate->store, key, NULL, &ignored);
 	}
 	json_object_set_new(rotate->state, "revoked", revoked);
 }

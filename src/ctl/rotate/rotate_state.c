@@ -13,6 +13,7 @@
 
 #include "base/clock.h"
 #include "cluster/text.h"
+#include "ctl/store_update.h"
 
 #define POLL_MS	 200
 #define QUIET_MS 10000 /* a longer wait is explained */
@@ -39,12 +40,7 @@ open_store(Rotate *rotate)
 ClusterKey
 rotate_key(const Rotate *rotate, const char *name)
 {
-	ClusterKey key;
-
-	for (int i = 0; store_key(rotate->store, i, &key); i++)
-		if (key.value != NULL && strcmp(key.name, name) == 0)
-			return key;
-	return (ClusterKey){ 0 };
+	return store_find(rotate->store, name);
 }
 
 /* This program logs in like a holder. */
@@ -102,20 +98,13 @@ is_superseded(Rotate *rotate)
 	return false;
 }
 
-static bool
-read_key(Rotate *rotate)
-{
-	return store_write(rotate->store, DCS_READ, ROTATION_KEY, NULL, 0, &rotate->error) ==
-			   DCS_DONE ||
-		   error_wrap(&rotate->error, "could not read the DCS");
-}
-
 /* Is the state still the one in the DCS, by a linearizable read? */
 bool
 rotate_is_current(Rotate *rotate)
 {
-	return read_key(rotate) &&
-		   (rotate_key(rotate, ROTATION_KEY).version == rotate->version || is_superseded(rotate));
+	if (!store_read(rotate->store, ROTATION_KEY, &rotate->error))
+		return error_wrap(&rotate->error, "could not read the DCS");
+	return rotate_key(rotate, ROTATION_KEY).version == rotate->version || is_superseded(rotate);
 }
 
 /* Write the state with the next serial number. */
@@ -124,7 +113,6 @@ rotate_publish(Rotate *rotate)
 {
 	DcsOutcome outcome;
 	ClusterKey key;
-	Error error;
 	char *text;
 	bool ok;
 
@@ -133,15 +121,12 @@ rotate_publish(Rotate *rotate)
 	text = rotation_seal(rotate->state, rotate->ctl->document, &rotate->error);
 	if (text == NULL)
 		return false;
-	outcome = store_write(rotate->store, rotate->version != 0 ? DCS_PUT : DCS_CREATE, ROTATION_KEY,
-						  text, rotate->version, &error);
-	/* the response can be lost in the restart of etcd that this write causes */
-	ok = outcome == DCS_DONE || read_key(rotate);
+	outcome = store_swap(rotate->store, ROTATION_KEY, text, rotate->version, &rotate->error);
 	key = rotate_key(rotate, ROTATION_KEY);
-	if (ok && (key.value == NULL || strcmp(key.value, text) != 0))
-		ok = key.version != rotate->version
-				 ? is_superseded(rotate)
-				 : error_set(&rotate->error, "could not write to the DCS: %s", error.message);
+	if (outcome != DCS_DONE && key.version == rotate->version)
+		ok = error_wrap(&rotate->error, "could not write to the DCS");
+	else
+		ok = (key.value != NULL && strcmp(key.value, text) == 0) || is_superseded(rotate);
 	rotate->version = key.version;
 	free(text);
 	return ok && use_state(rotate);

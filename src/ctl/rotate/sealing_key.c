@@ -18,6 +18,7 @@
 #include "config/config_internal.h"
 #include "config/node_list.h"
 #include "ctl/rotate/rotate.h"
+#include "ctl/store_update.h"
 
 #define ROUND_MS   15000 /* a member that takes longer, as in a clone, asks for the key itself */
 #define POLL_MS	   100
@@ -125,30 +126,15 @@ rotate_ensure_key(Rotate *rotate, const RotationRole *role)
 bool
 rotate_reseal(Rotate *rotate)
 {
-	DcsOutcome outcome = DCS_LOST_RACE;
+	Error unreadable;
 
-	while (outcome == DCS_LOST_RACE && (outcome = store_write(rotate->store, DCS_READ, "config",
-															  NULL, 0, &rotate->error)) == DCS_DONE)
-	{
-		ClusterKey key = rotate_key(rotate, "config");
-		json_t *before = json_loads(key.value, 0, NULL);
-		json_t *config = json_deep_copy(before);
-		Error error;
-		char *text;
-
-		if (!secrets_reseal(rotate->ctl->document, config, SEAL_FOR_CLUSTER, &error))
-			ctl_warn("%s of the dynamic configuration; repeat the command that stored it",
-					 error.message);
-		text = json_dumps(config, JSON_COMPACT);
-		if (text != NULL && !json_equal(before, config))
-			outcome =
-				store_write(rotate->store, DCS_PUT, "config", text, key.version, &rotate->error);
-		free(text);
-		json_decref(config);
-		json_decref(before);
-	}
-	return outcome == DCS_DONE ||
-		   error_wrap(&rotate->error, "could not change the dynamic configuration");
+	if (store_reseal_config(rotate->store, rotate->ctl->document, &unreadable, &rotate->error) !=
+		DCS_DONE)
+		return error_wrap(&rotate->error, "could not change the dynamic configuration");
+	if (unreadable.message[0] != '\0')
+		ctl_warn("%s of the dynamic configuration; repeat the command that stored it",
+				 unreadable.message);
+	return true;
 }
 
 /* ---------------------------------------------------------------- without a rotation */
@@ -319,7 +305,7 @@ forget_public_key(Rotate *rotate, const char *holder)
 
 	rotation_ack_key(holder, name);
 	return rotate_key(rotate, name).value == NULL ||
-		   store_write(rotate->store, DCS_PUT, name, "{}", 0, &rotate->error) == DCS_DONE;
+		   store_set(rotate->store, name, "{}", &rotate->error) == DCS_DONE;
 }
 
 static bool

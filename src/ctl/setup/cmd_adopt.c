@@ -26,6 +26,7 @@
 #include "base/clock.h"
 #include "ctl/agent.h"
 #include "ctl/setup/adopt_citus.h"
+#include "ctl/store_update.h"
 #include "postgres/postgres_files.h"
 
 #define CONTROL_FILE_MAX 65536
@@ -210,22 +211,16 @@ wait_until_stopped(Ctl *ctl, CtlCluster **cluster)
 bool
 adopt_identifier(Store *store, const char *identifier)
 {
-	uint64_t version = 0;
-	ClusterKey key;
 	Error error;
 
 	for (size_t i = 0; i < sizeof(keys_of_wal) / sizeof(keys_of_wal[0]); i++)
-		if (store_write(store, DCS_DELETE, keys_of_wal[i], NULL, 0, &error) != DCS_DONE)
+		if (store_set(store, keys_of_wal[i], NULL, &error) != DCS_DONE)
 			return ctl_refuse("could not remove the key \"%s\", run the command again: %s",
 							  keys_of_wal[i], error.message);
-	for (int i = 0; store_key(store, i, &key); i++)
-		if (key.value != NULL && strcmp(key.name, "initialize") == 0)
-			version = key.version;
-	if (store_write(store, version == 0 ? DCS_CREATE : DCS_PUT, "initialize", identifier, version,
-					&error) != DCS_DONE)
-		return ctl_refuse("could not write the key \"initialize\", run the command again: %s",
-						  error.message[0] != '\0' ? error.message : "it was changed concurrently");
-	return true;
+	return store_swap(store, "initialize", identifier, store_find(store, "initialize").version,
+					  &error) == DCS_DONE ||
+		   ctl_refuse("could not write the key \"initialize\", run the command again: %s",
+					  error.message);
 }
 
 static bool

@@ -15,6 +15,7 @@
 #include "ctl/admit.h"
 #include "ctl/check/check_sites.h"
 #include "ctl/site/witness.h"
+#include "ctl/store_update.h"
 #include "ha/facts.h"
 #include "ha/patience.h"
 
@@ -138,8 +139,7 @@ write_request(Witness *witness, const SiteRequest *request)
 
 	if (text == NULL)
 		return ctl_refuse("out of memory");
-	outcome = store_write(witness->store, version != 0 ? DCS_PUT : DCS_CREATE,
-						  site_key_names[SITE_KEY_REQUEST], text, version, &error);
+	outcome = store_swap(witness->store, site_key_names[SITE_KEY_REQUEST], text, version, &error);
 	free(text);
 	if (outcome == DCS_LOST_RACE)
 		return ctl_refuse("another request to change the primary site was made at the same time");

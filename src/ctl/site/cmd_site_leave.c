@@ -9,6 +9,7 @@
  *-------------------------------------------------------------------------
  */
 #include "ctl/site/witness.h"
+#include "ctl/store_update.h"
 
 #define SEE_MANUAL "See \"Returning to one site\" in docs/reference/two-sites.md."
 
@@ -62,11 +63,11 @@ command_site_leave(Ctl *ctl)
 
 	if (ok && cluster->groups[0].view.site_json != NULL)
 		ok = may_leave(ctl, &cluster->groups[0]) &&
-			 (store_write(cluster->store, DCS_DELETE, SITE_MIRROR_KEY, NULL,
-						  cluster->groups[0].view.site_seen, &error) == DCS_DONE ||
+			 (store_swap(cluster->store, SITE_MIRROR_KEY, NULL, cluster->groups[0].view.site_seen,
+						 &error) == DCS_DONE ||
 			  ctl_refuse("could not delete the key \"" SITE_MIRROR_KEY
 						 "\" (%s); run the command again",
-						 error.message[0] != '\0' ? error.message : "it was changed meanwhile"));
+						 error.message));
 	if (ok)
 		printf("Cluster %s is not one of two sites any more\n", cluster->name);
 	cluster_unload(cluster);

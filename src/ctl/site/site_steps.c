@@ -14,8 +14,7 @@
 #include "cluster/text.h"
 #include "ctl/site/site_operation.h"
 #include "ctl/site/witness.h"
-
-#define ECHO_MS 5000 /* for the view to show a write */
+#include "ctl/store_update.h"
 
 /* Open until the agent exits. */
 static Witness *witness;
@@ -32,27 +31,20 @@ sites_of(const PhaseLoop *loop)
 	return json_object_get(loop->record.json, SITE_PHASES);
 }
 
-/* Compare and swap, then wait until the view shows the winner.  Frees "text". */
+/* Compare and swap, and refresh the view.  Frees "text". */
 static bool
 swap_key(Witness *to, SiteKey key, char *text, Error *error)
 {
-	uint64_t version = to->view.versions[key];
-	int64_t until_ms;
 	DcsOutcome outcome;
 
 	if (text == NULL)
 		return error_set(error, "out of memory");
-	outcome = store_write(to->store, version != 0 ? DCS_PUT : DCS_CREATE, site_key_names[key], text,
-						  version, error);
+	outcome = store_swap(to->store, site_key_names[key], text, to->view.versions[key], error);
 	free(text);
-	if (outcome != DCS_DONE && outcome != DCS_LOST_RACE)
-		return error_wrap(error, "could not write to the witness DCS");
-	until_ms = clock_now_ms() + ECHO_MS;
-	for (witness_refresh(to, 0); to->view.versions[key] == version && clock_now_ms() < until_ms;)
-		witness_refresh(to, 100);
+	witness_refresh(to, 0);
 	return outcome == DCS_DONE ||
-		   error_set(error, "the key \"%s\" of the witness DCS was changed concurrently",
-					 site_key_names[key]);
+		   error_wrap(error, "could not write the key \"%s\" to the witness DCS",
+					  site_key_names[key]);
 }
 
 /* The key "sites_operation" as of the last refresh, which the caller frees; NULL = none. */

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "cluster/text.h"
+#include "ctl/store_update.h"
 
 #define MEGABYTE (INT64_C(1024) * 1024)
 
@@ -60,12 +61,11 @@ delete_key(const Witness *witness, SiteKey key)
 	Error error;
 
 	return witness->view.versions[key] == 0 ||
-		   store_write(witness->store, DCS_DELETE, site_key_names[key], NULL,
-					   witness->view.versions[key], &error) == DCS_DONE ||
+		   store_swap(witness->store, site_key_names[key], NULL, witness->view.versions[key],
+					  &error) == DCS_DONE ||
 		   ctl_refuse(
 			   "could not delete the key \"%s\" of the witness DCS (%s); run the command again",
-			   site_key_names[key],
-			   error.message[0] != '\0' ? error.message : "it was changed meanwhile");
+			   site_key_names[key], error.message);
 }
 
 /*

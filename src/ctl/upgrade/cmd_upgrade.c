@@ -15,9 +15,9 @@
 #include "cluster/text.h"
 #include "command/rolling.h"
 #include "ctl/site/site_operation.h"
+#include "ctl/store_update.h"
 
 #define TIMEOUT_S			 60
-#define WRITE_TRIES			 10 /* the agents write the same key */
 #define TIMEOUT_MIN_S		 10
 #define QUERY_WAIT_TIMEOUT_S 120 /* PgBouncer's default */
 
@@ -328,29 +328,22 @@ prepare_finish(const Request *request)
 static bool
 replace_running(const Request *request, const char *id)
 {
-	Agent client = { .store = request->store };
-	json_t *record;
-	bool ok;
+	json_auto_t *record = NULL;
+	Error error;
 
-	agent_wait(&client, 0);
+	store_wait(request->store, 0);
 	record = json_pack("{s:s+, s:s, s:s, s:s, s:b, s:[], s:{s:I}, s:O*}", "id", id, "b",
 					   "operation", "upgrade", "state", "running", "message", "", "agent", true,
 					   "steps", "began_ms", "pause", (json_int_t) clock_wall_ms(), PHASE_GROUPS,
 					   json_object_get(committed_upgrade(request), PHASE_GROUPS));
 	rolling_set_time(record, "started_at", clock_wall_ms());
-	ok = json_object_update(record, request->fields) == 0;
-	for (int i = 0; ok && i < WRITE_TRIES; i++, agent_wait(&client, 0))
-	{
-		/* with Citus, the upgrade may have ended in this group */
-		ok = rolling_is_running(client.record) ? strcmp(text_of(client.record, "id"), id) == 0
-											   : request->ctl->is_citus;
-		if (ok && agent_put_key(&client, ROLLING_KEY, record))
-			break;
-		ok = ok && i + 1 < WRITE_TRIES;
-	}
-	json_decref(record);
-	json_decref(client.record);
-	return ok || ctl_refuse("could not replace the running upgrade; repeat the command");
+	if (json_object_update(record, request->fields) != 0)
+		return ctl_refuse("out of memory");
+	/* with Citus, the upgrade may have ended in this group */
+	return store_replace_record(request->store, id, request->ctl->is_citus, record, &error) ==
+			   DCS_DONE ||
+		   ctl_refuse("could not replace the running upgrade (%s); repeat the command",
+					  error.message);
 }
 
 static bool
