@@ -74,7 +74,7 @@ postgresql:
   pg_hba:                             # the whole of pg_hba.conf
     - local all all peer
     - host all all 127.0.0.1/32 scram-sha-256
-    - host replication replicator 10.0.0.0/24 scram-sha-256
+    - host replication replicator,patroni_rotation 10.0.0.0/24 scram-sha-256   # the second role is for rotate-password
     - host all all 10.0.0.0/24 scram-sha-256
   parameters:                         # of this server only; wins over the dynamic configuration
     unix_socket_directories: /var/run/postgresql

@@ -24,7 +24,7 @@ mkdir "$work/stages" "$work/results"
 if grep -q '^use \(TwoReleases\|UpgradeTests\)\b' $files; then
 	"$here/old-releases.sh" "$build" || exit 1
 fi
-if grep -q "store => 'Consul'" $files || echo "$*" | grep -q 'STORE=Consul'; then
+if grep -q "store => 'Consul'" $files || echo "$*" | grep -q 'STORE=Consul' || echo "$*" | grep -q KIND=consul; then
 	"$here/test-store.sh" consul consul
 fi
 if echo "$*" | grep -q 'STORE=Kubernetes'; then
@@ -72,7 +72,7 @@ need_stage() {
 	make_stage "$1" "$1" || return 1
 	initdb=$(find "$stage/pg" -type f -name initdb)
 	cp -p "$initdb" "$initdb.real" && cat test/tools/initdb_once.sh > "$initdb" || exit 1
-	if grep -q '^use StoreTests;' $files && [ -d "$build/stores" ]; then
+	if grep -q '^use Life::Table;\|^use StoreTests;' $files && [ -d "$build/stores" ]; then
 		cp -r "$build/stores/." "$stage/bin/"
 	fi
 	if grep -q "program('weed')" $files; then

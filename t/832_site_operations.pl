@@ -54,18 +54,6 @@ sub install
 	return $hosts->on($host, 'cp copy/* /etc/patroni_bgw');
 }
 
-# The new server, and a pgBackRest that knows it.
-sub install_next
-{
-	my ($host) = @_;
-	my $tools = $ENV{NEXT_BINDIR} =~ s{/pg/.*}{/bin}r;
-
-	$hosts->install_server($host, $ENV{NEXT_BINDIR});
-	$hosts->on($host, 'mkdir /var/lib/tools');
-	system('cp', '-a', "$tools/root", "$tools/pgbackrest", $hosts->path($host, '/var/lib/tools')) == 0 or die "could not copy pgBackRest\n";
-	return $hosts->on($host, 'install /dev/stdin /usr/bin/pgbackrest.new && mv /usr/bin/pgbackrest.new /usr/bin/pgbackrest', input => qq{#!/bin/sh\nexec /var/lib/tools/pgbackrest "\$@"\n});
-}
-
 sub n_backups { return $hosts->on($proxy, "grep -c '^[0-9-]*F=' $backups || true") + 0; }
 sub has_backups { my ($n, $what) = @_; return soon($what, qr/^0/, $proxy, "test \$(grep -c '^[0-9-]*F=' $backups) -ge $n"); }
 
@@ -140,7 +128,7 @@ like(run_on($north, "patroni_ctl restore --force --time '$time'"), qr/^0 .*Succe
 has_backups($n_before + 1, '... and a backup follows');
 fail_over('after the restore', $north, $south, '1', Hosts::major());
 
-install_next($_) for $north, $south;
+$hosts->install_next($_) for $north, $south;
 $hosts->on($proxy, "$psql -p 5000 -c 'INSERT INTO t VALUES (3)'");
 $n_before = n_backups();
 like(run_on($south, "patroni_ctl upgrade --force --timeout 120 --to $to"), qr/^0 (?!.*cloned).*Site "north" follows/s, 'one command upgrades both sites');

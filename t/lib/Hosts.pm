@@ -105,6 +105,20 @@ sub install_server
 	return $self->on($host, "ln -sf $bindir/* $links && ln -sT \$($bindir/pg_config --pkglibdir) $links/../lib");
 }
 
+# Install the server to upgrade to, and a pgBackRest that knows it.
+sub install_next
+{
+	my ($self, $host) = @_;
+	my $tools = $ENV{NEXT_BINDIR} =~ s{/pg/.*}{/bin}r;
+
+	$self->install_server($host, $ENV{NEXT_BINDIR});
+	return if -e $self->path($host, '/var/lib/tools');
+	$self->on($host, 'mkdir /var/lib/tools');
+	system('cp', '-a', "$tools/root", "$tools/pgbackrest", $self->path($host, '/var/lib/tools')) == 0 or croak 'could not copy pgBackRest';
+	return $self->on($host, 'install /dev/stdin /usr/bin/pgbackrest.new && mv /usr/bin/pgbackrest.new /usr/bin/pgbackrest',
+		input => qq{#!/bin/sh\nexec /var/lib/tools/pgbackrest "\$@"\n});
+}
+
 sub power_off
 {
 	my ($self, $host) = @_;
@@ -205,12 +219,20 @@ sub wait_for
 	return $result;
 }
 
+sub show_logs
+{
+	my ($self) = @_;
+
+	diag("--- host $_\n" . ($self->try_on($_, 'journalctl -n 40 -o cat'))[1]) for sort keys %{ $self->{booted} };
+	return;
+}
+
 # Show the end of each journal, and die.
 sub give_up
 {
 	my ($self, $why) = @_;
 
-	diag("--- host $_\n" . ($self->try_on($_, 'journalctl -n 40 -o cat'))[1]) for sort keys %{ $self->{booted} };
+	$self->show_logs;
 	croak $why;
 }
 

@@ -23,9 +23,10 @@ sub password_of
 	return ($hosts->on($host, "cat $FILE") =~ /^\s+$section:.*?password: ["']?(\w+)/ms)[0];
 }
 
-# Each host has one member, which is its whole site or group.  The backups are encrypted.  The options are:
+# The options are:
 #   members, primaries, witnesses  arrays of hosts
-#   backups                        the hosts on which the passphrase is stored again
+#   clusters                       one host of each site or group, by default all members
+#   backups                        with encrypted backups, the hosts on which the passphrase is stored again
 #   after_pause                    a function that waits for what step 2 says
 sub follow
 {
@@ -33,10 +34,11 @@ sub follow
 	my $page = ManualPage->new('docs/reference/security.md', Hosts::major());
 	my @members = @{ $option{members} };
 	my $run = sub { my ($start, @on) = @_; return map { $hosts->on($_, $page->fetch($HEADING, $start)) } @on; };
-	my @passphrases = $run->('patroni_ctl backup key', @members);
+	my @clusters = @{ $option{clusters} // \@members };
+	my @passphrases = $option{backups} ? $run->('patroni_ctl backup key', @members) : ();
 	my $typed = join '', map { ('new' . password_of($hosts, $members[0], $_) . "\n") x 2 } qw(superuser replication);
 
-	$run->('patroni_ctl pause', @members);
+	$run->('patroni_ctl pause', @clusters);
 	$option{after_pause}->() if $option{after_pause};
 	# without a terminal, psql reads the passwords from its input
 	$hosts->on($_, 'cd /; setsid -w ' . $page->fetch($HEADING, 'runuser'), input => $typed) for @{ $option{primaries} };
@@ -45,12 +47,12 @@ sub follow
 	$run->('systemctl restart patroni_store@main', @members);
 	$run->('systemctl restart patroni_store@witness', @{ $option{witnesses} // [] });
 	$run->('systemctl reload', @members);
-	for my $host (@members)
+	for my $host (@clusters)
 	{
 		$hosts->wait_for("host $host resumes, as step 7 says", sub { my ($seen) = @_; (${$seen} = join ' ', $hosts->try_on($host, $page->fetch($HEADING, 'patroni_ctl resume'))) =~ /^0 .*Success/s });
 	}
-	$hosts->on($_, $page->fetch($HEADING, 'PGBACKREST') =~ s/=PASSPHRASE/=$passphrases[0]/r) for @{ $option{backups} };
-	is_deeply([ $run->('patroni_ctl backup key', @members) ], \@passphrases, 'all members have their passphrase');
+	$hosts->on($_, $page->fetch($HEADING, 'PGBACKREST') =~ s/=PASSPHRASE/=$passphrases[0]/r) for @{ $option{backups} // [] };
+	is_deeply([ $run->('patroni_ctl backup key', @members) ], \@passphrases, 'all members have their passphrase') if @passphrases;
 	return $page->fetch($HEADING, 'patroni_ctl check');
 }
 

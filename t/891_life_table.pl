@@ -1,0 +1,23 @@
+# The manual's table of operations is that of t/890_life.pl, and the plan runs all steps on each kind of cluster.
+
+use strict;
+use warnings;
+
+use Life::Table;
+use PatroniCluster;
+use Test::More;
+use TestPlan;
+
+my $plan = TestPlan->new;
+my @labels = map { $plan->labels($_) } $plan->tiers;
+my ($table) = PatroniCluster::slurp('docs/reference/limits.md') =~ /^## Operations\n.*?^((?:\|[^\n]*\n)+)/ms;
+
+is($table, Life::Table::markdown(), 'limits.md has the table');
+for my $kind (Life::Table::kinds())
+{
+	my $class = Life::Table::class_of($kind);
+
+	is_deeply([ grep { !$class->can($_) } map { $_->{method} } Life::Table::steps_of($kind) ], [], "$kind: each step exists");
+	ok(scalar(grep { m{^t/890_life\.pl\@[\d.]+-\d+\+KIND=$kind$} } @labels), "$kind: the plan runs all of them");
+}
+done_testing();

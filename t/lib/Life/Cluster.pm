@@ -1,0 +1,361 @@
+# Life::Cluster: the base class of the kinds of cluster in Life::Table.  It has the checks that follow each step, and the
+# steps that are the same on hosts and in pods.  A step dies if it fails.
+#
+# A "place" is whatever identifies a host or a pod.  A subclass provides these methods, and the remaining steps:
+#   obstacle(@methods)            why these steps cannot run on this machine, or ''
+#   create                        start the cluster, and set {groups} to an array of places for each Citus group or site
+#   try_on($place, $command, input => $text)    run a shell command; (exit status, output, errors)
+#   name_of($place)               the member's name
+#   client                        the place of the clients, which has psql, pg_recvlogical and writer in its PATH
+#   writer_addresses              where the clients look for the primary
+#   psql                          the command that connects a member's place to its server as the superuser
+#   lose(@places), revive(@places)    a power failure, and its end
+#   show_logs
+
+package Life::Cluster;
+
+use strict;
+use warnings;
+
+use Carp qw(croak);
+use Hosts;
+use Life::Clients;
+use List::Util qw(first pairs);
+use ManualPage;
+use PatroniCluster;
+use Test::More;
+use Time::HiRes qw(sleep);
+
+use constant WAIT_S => 240;
+
+sub new { my ($class, %field) = @_; return bless {%field}, $class; }
+sub scope { return 'demo'; }
+sub database { return 'postgres'; }
+sub repository { return '/var/lib/pgbackrest'; }
+sub groups { my ($self) = @_; return @{ $self->{groups} }; }
+sub members { my ($self) = @_; return map { @$_ } $self->groups; }
+sub consumer_addresses { my ($self) = @_; return $self->writer_addresses; }
+
+# The options of patroni_ctl that select a group.
+sub group_options { return ''; }
+
+# The member that accepts the application's writes, and the group that has the consumer's slot.
+sub primary { my ($self) = @_; return $self->leader_of($self->{groups}[0]); }
+sub slot_group { my ($self) = @_; return $self->{groups}[0]; }
+
+# --- commands ---
+
+# The output of a command that must succeed.
+sub on
+{
+	my ($self, $place, $command, %option) = @_;
+	my ($status, $out, $err) = $self->try_on($place, $command, %option);
+
+	croak "exit code $status of \"$command\" on $place:\n$out\n$err" if $status != 0 || ($option{prints} && $out !~ $option{prints});
+	return $out;
+}
+
+sub sql_command { my ($self) = @_; return $self->psql . ' -XAtq -v ON_ERROR_STOP=1 -d ' . $self->database; }
+sub try_sql { my ($self, $place, $sql) = @_; return $self->try_on($place, $self->sql_command, input => $sql); }
+sub sql { my ($self, $place, $sql) = @_; return $self->on($place, $self->sql_command, input => $sql); }
+
+# The command that begins with $start in the section "PAGE#HEADING".  Pairs of texts replace the values of its example.
+sub manual
+{
+	my ($self, $section, $start, @replacements) = @_;
+	my ($page, $heading) = split /#/, $section;
+	my $command = ManualPage->new("docs/$page.md", Hosts::major())->fetch($heading, $start);
+
+	for my $pair (pairs @replacements)
+	{
+		$command =~ s/\Q$pair->[0]/$pair->[1]/g or croak "\"$command\" in $section has no \"$pair->[0]\"";
+	}
+	return $command =~ s/ demo\b/' ' . $self->scope/er;
+}
+
+# The command must fail with this message, and leave the configuration and the server as they were.
+sub refuses
+{
+	my ($self, $place, $command, $message) = @_;
+	my $state = sub { $self->on($place, 'patroni_ctl show-config') . $self->sql($place, 'SELECT pg_postmaster_start_time()') };
+	my $before = $state->();
+	my ($status, $out, $err) = $self->try_on($place, $command);
+
+	croak "\"$command\" was not refused with $message: $status $out $err" if $status != 1 || "$out$err" !~ $message;
+	croak "the refused \"$command\" has changed the cluster" if $state->() ne $before;
+	return;
+}
+
+# Poll until $check returns true, and return that.  It may put what it has seen into its argument, for the error.
+sub wait_for
+{
+	my ($self, $what, $check) = @_;
+	my ($end, $interval, $seen, $result) = (time + WAIT_S, 1, '');
+
+	until ($result = $check->(\$seen))
+	{
+		croak "not in time: $what\n$seen" if time > $end;
+		sleep $interval;
+		$interval *= 1.3 if $interval < 3;
+	}
+	return $result;
+}
+
+# Wait until the exit status, output and errors of a command, in one text, match.
+sub soon
+{
+	my ($self, $what, $pattern, @command) = @_;
+
+	return $self->wait_for($what, sub { my ($seen) = @_; ($$seen = join ' ', $self->try_on(@command)) =~ $pattern });
+}
+
+sub wait_for_sql
+{
+	my ($self, $place, $sql) = @_;
+
+	return $self->soon("on $place: $sql", qr/\A0 t\b/, $place, $self->sql_command, input => $sql);
+}
+
+# Wait until one of these members is a leader.
+sub leader_of
+{
+	my ($self, $group) = @_;
+
+	return $self->wait_for("one of @$group is the leader", sub {
+		my ($seen) = @_;
+
+		$$seen = join ' ', $self->try_on($group->[0], 'patroni_ctl --layout 3.0 list -f tsv');
+		return first { my $name = $self->name_of($_); $$seen =~ /\t\Q$name\E\t\S+\t(?:Standby )?Leader\trunning/ } @$group;
+	});
+}
+
+sub standbys_of { my ($self, $group) = @_; my $leader = $self->leader_of($group); return grep { $_ ne $leader } @$group; }
+
+sub wait_until_running
+{
+	my ($self) = @_;
+
+	for my $member ($self->members)
+	{
+		my $name = $self->name_of($member);
+
+		$self->soon("$name runs", qr/\t\Q$name\E\t.*\trunning/, $member, 'patroni_ctl --layout 3.0 list -f tsv');
+	}
+	return;
+}
+
+# --- the checks ---
+
+sub wait_until_healthy
+{
+	my ($self) = @_;
+
+	for my $group ($self->groups)
+	{
+		my $count = @$group;
+
+		$self->soon("the members @$group are healthy", qr/\A0 (?=.*\bhealthy).*Members: $count, problems: 0/s, $group->[0], 'patroni_ctl check');
+	}
+	return;
+}
+
+# The members on which the writer's table can be read.
+sub readers { my ($self) = @_; return $self->members; }
+
+sub verify
+{
+	my ($self) = @_;
+
+	$self->{clients}->next_write;
+	$self->{clients}->verify_rows($self->readers);
+	$self->{clients}->verify_consumer;
+	$self->wait_for_sql($_, q{SELECT is_safe, reason FROM patroni.slot WHERE name = 'feed'}) for $self->standbys_of($self->slot_group);
+	return $self->wait_until_healthy;
+}
+
+# One test: a step and the checks.  Returns whether it has passed.
+sub attempt
+{
+	my ($self, $title, $method) = @_;
+
+	return 1 if ok(eval { $self->$method; $self->verify; 1 } // do { diag($@); 0 }, $title);
+	$self->show_logs;
+	return 0;
+}
+
+# --- the steps ---
+
+sub create_table { my ($self, $name) = @_; return "CREATE TABLE $name (id bigint PRIMARY KEY, sent_us bigint); GRANT ALL ON $name TO app;"; }
+sub create_role { return q{CREATE USER app REPLICATION PASSWORD 'secret';}; }
+
+sub begin
+{
+	my ($self) = @_;
+
+	$self->create;
+	$self->wait_until_running;
+	return $self->start_application;
+}
+
+sub start_application
+{
+	my ($self) = @_;
+	my $primary = $self->primary;
+
+	if ($self->on($primary, 'patroni_ctl show-config') !~ /^keep_logical_slots: true/m)
+	{
+		$self->on($primary, $self->manual('replication#Replication slots', 'patroni_ctl edit-config'));
+	}
+	$self->sql($primary, $self->create_role . $self->create_table('writes') . $self->create_table('orders') . 'INSERT INTO orders SELECT generate_series(1, 10)');
+	$self->{clients} = Life::Clients->new($self);
+	$self->{clients}->start_writer;
+	return $self->{clients}->subscribe;
+}
+
+sub switch_group
+{
+	my ($self, $group) = @_;
+	my ($candidate) = $self->standbys_of($group);
+	my $command = $self->manual('operations#Switchover', 'patroni_ctl switchover', '10.0.0.2' => $self->name_of($candidate));
+
+	$self->on($candidate, "$command --force" . $self->group_options($group), prints => qr/Successfully switched over/);
+	return $self->leader_of([$candidate]);
+}
+
+sub switchover
+{
+	my ($self) = @_;
+
+	$self->switch_group($_) for $self->groups;
+	return;
+}
+
+sub failover
+{
+	my ($self) = @_;
+	my $group = $self->{groups}[0];
+
+	return $self->fail_group($group);
+}
+
+sub fail_group
+{
+	my ($self, $group) = @_;
+	my $old = $self->leader_of($group);
+
+	$self->lose($old);
+	$self->leader_of([ grep { $_ ne $old } @$group ]);
+	$self->{clients}->next_write;
+	return $self->revive($old);
+}
+
+# A standby site comes last among the groups, and must raise a limit first.
+sub rolling_restart
+{
+	my ($self) = @_;
+
+	for my $group (reverse $self->groups)
+	{
+		my ($edit, $restart) = map { $self->manual('operations#Changing settings', "patroni_ctl $_") . ' --force' . $self->group_options($group) } qw(edit-config restart);
+
+		$self->on($group->[0], $edit);
+		$self->wait_for_sql($group->[0], 'SELECT bool_and(coalesce(pending_restart, false)) FROM patroni.member');
+		$self->on($group->[0], $restart, prints => qr/Success: the members are restarted/);
+		$self->sql($_, 'SHOW max_connections') == 200 or croak "member $_ has the old setting" for @$group;
+	}
+	return;
+}
+
+sub stop_start
+{
+	my ($self) = @_;
+	my ($stop, $start) = map { $self->manual('operations#Stopping and starting the whole cluster', "patroni_ctl $_-cluster") . ' --force' } qw(stop start);
+
+	for my $group ($self->groups)
+	{
+		my $leader = $self->leader_of($group);
+
+		$self->on($group->[0], $stop . $self->group_options($group), prints => qr/Success: PostgreSQL is stopped on all members/);
+		($self->try_sql($_, 'SELECT 1'))[0] != 0 or croak "member $_ still runs" for @$group;
+		$self->on($group->[0], $start . $self->group_options($group), prints => qr/Success: the members are running/);
+		$self->leader_of($group) eq $leader or croak 'the leader has changed';
+	}
+	return;
+}
+
+sub enable_backups
+{
+	my ($self, $place) = @_;
+	my $command = $self->manual('backup-restore#Enabling backups', 'patroni_ctl backup enable', '/mnt/backup' => $self->repository);
+
+	return $self->on($place, "$command --force", prints => qr/Success/);
+}
+
+sub backups
+{
+	my ($self) = @_;
+
+	$self->enable_backups($self->primary);
+	return $self->on($self->primary, 'patroni_ctl backup list -f tsv', prints => qr/\tfull\t/);
+}
+
+# The end of a backup is known only to the second, so a target is in the next one.
+sub target_time { my ($self, $primary) = @_; return $self->sql($primary, 'SELECT clock_timestamp() FROM pg_sleep(1)'); }
+
+# The option of "copy create" for the moment before a drop, from the output of "copy drops" and a time before it.
+sub copy_target { my ($self, $drops) = @_; return ($drops =~ m{(--lsn \w+/\w+)})[0] // croak "no drop is suggested: $drops"; }
+
+sub dropped_table
+{
+	my ($self) = @_;
+	my $primary = $self->primary;
+	my $time = $self->target_time($primary);
+	my $copy = sub { my ($verb, @values) = @_; $self->manual('emergency#A table or database was dropped', "patroni_ctl copy $verb", @values) };
+
+	$self->sql($primary, 'DROP TABLE orders');
+	my $target = $self->copy_target($self->on($primary, $copy->('drops') . ' 2>&1'), $time);
+
+	$self->on($primary, $copy->('create', shop => $self->database, '--lsn 0/3000060' => $target), prints => qr/Success: copy "past" is running/);
+	$self->on($primary, $copy->($_), input => "y\n") for 'restore --table', 'remove';
+	return $self->sql($primary, 'SELECT sum(id) FROM orders') == 55 || croak 'the table has other rows';
+}
+
+sub restore
+{
+	my ($self) = @_;
+	my ($clients, $primary) = ($self->{clients}, $self->primary);
+	my $section = 'restore#Recovering to a point in time';
+	my $kept = $clients->next_write;
+	my $time = $self->target_time($primary);
+	my $lost = $clients->next_write;
+
+	$self->on($primary, $self->manual($section, 'patroni_ctl restore', '2026-12-24 10:00:00+00' => $time) . ' --force', prints => qr/Success: the cluster is restored/);
+	$clients->accept_restore($primary, $kept, $lost);
+	$clients->subscribe;
+	return $self->on($primary, $self->manual($section, 'patroni_ctl discard') . ' --force');
+}
+
+sub rotation_command { my ($self, $role) = @_; return $self->manual('security#Passwords', 'patroni_ctl rotate-password', replication => $role) . ' --force'; }
+
+# $change must give the superuser and the replication role new passwords.
+sub changes_passwords
+{
+	my ($self, $change) = @_;
+	my $query = q{SELECT rolpassword FROM pg_authid WHERE rolpassword IS NOT NULL AND rolname <> 'app'};
+	my @before = split /\n/, $self->sql($self->primary, $query);
+
+	$change->();
+	my $after = $self->sql($self->primary, $query);
+
+	croak 'a system password is unchanged' if @before < 2 || grep { index($after, $_) >= 0 } @before;
+	return;
+}
+
+sub passwords
+{
+	my ($self) = @_;
+
+	return $self->changes_passwords(sub { $self->on($self->primary, $self->rotation_command('all')) });
+}
+
+1;

@@ -1,0 +1,78 @@
+# Life::Table: how each operation is done on each kind of cluster.
+#
+# t/890_life.pl runs one kind, and t/891_life_table.pl compares the table with the manual and with t/plan.txt.
+
+package Life::Table;
+
+use strict;
+use warnings;
+
+use Carp qw(croak);
+use List::Util qw(pairkeys);
+
+# In the order in which they run.  The last one discards the hosts on which the others have worked.
+my @STEPS = (
+	switchover => 'Switchover',
+	failover => 'Failover',
+	rolling_restart => 'Rolling restart',
+	stop_start => 'Stop and start',
+	replace_node => 'Replacing a node',
+	proxy => 'Adding a proxy',
+	backups => 'Backups',
+	dropped_table => 'Recovering a dropped table',
+	restore => 'Restore in place',
+	passwords => 'Password rotation',
+	upgrade => 'Major upgrade',
+	reboot => 'Restart of all hosts',
+	new_hosts => 'Restore on new hosts',
+);
+
+# A step is the method of its name.  If a kind names another way for it, the method is STEP_WAY, which first checks any
+# refusal of the usual command.  The way "untested" has no method.
+my %WAYS = (by_hand => 'By hand', in_source => 'Source', by_platform => 'Platform', untested => 'Not tested');
+
+my @KINDS = (
+	witness => { title => 'Witness node', class => 'Witness' },
+	etcd2 => { title => 'etcd 2', class => 'External', proxy => 'by_hand' },
+);
+my %STEPS = @STEPS;
+my %KINDS = @KINDS;
+
+sub kinds { return pairkeys @KINDS; }
+sub entry_of { my ($kind) = @_; return $KINDS{$kind} // croak "unknown kind of cluster \"$kind\""; }
+
+# Load the subclass of Life::Cluster for a kind, and return its name.
+sub class_of
+{
+	my ($kind) = @_;
+	my $name = entry_of($kind)->{class};
+	my $file = "Life/$name.pm";
+
+	require $file;
+	return "Life::$name";
+}
+
+# The {title, method} of the named steps, by default of all that are tested.
+sub steps_of
+{
+	my ($kind, @names) = @_;
+	my $ways = entry_of($kind);
+
+	@names = grep { ($ways->{$_} // '') ne 'untested' } pairkeys @STEPS unless @names;
+	return map { { title => $STEPS{$_} // croak("unknown step \"$_\""), method => join('_', $_, $ways->{$_} // ()) =~ s/_untested$//r } } @names;
+}
+
+# The table as docs/reference/limits.md has it.
+sub markdown
+{
+	my @kinds = @KINDS{ kinds() };
+	my $text = join(' | ', '| Operation', map { $_->{title} } @kinds) . " |\n" . '|---' x (@kinds + 1) . "|\n";
+
+	for my $step (pairkeys @STEPS)
+	{
+		$text .= join(' | ', "| $STEPS{$step}", map { $_->{$step} ? $WAYS{ $_->{$step} } : 'Yes' } @kinds) . " |\n";
+	}
+	return $text;
+}
+
+1;
