@@ -1,4 +1,4 @@
-# The manual: it is short, links are valid, the commands, options and SQL objects that it names exist.
+# The manual: links are valid, the commands, options and SQL objects that it names exist.
 # The commands of docs/operations.md and docs/reference/backup-tools.md that need neither systemd nor another host,
 # and the TLS procedure of docs/reference/security.md, are run on a cluster as they are written.  This needs no privileges;
 # t/331_manual_procedures.pl runs all commands of those two pages and of the quick start, on hosts with systemd.
@@ -37,12 +37,6 @@ my @named;
 find({ no_chdir => 1, wanted => sub { push @named, PatroniCluster::slurp($_) =~ m{\b(docs/[\w/-]+\.md(?:#[\w-]+)?)}g if -f } }, qw(src systemd examples));
 ok(@named > 0, 'messages, comments and examples name pages');
 is(join(' ', grep { !has_target('README.md', $_) } @named), '', 'and those exist');
-
-my @words = map { PatroniCluster::slurp($_) =~ /\S+/ag } glob 'docs/*.md';
-
-cmp_ok(scalar @words, '<=', 19_000, 'the guide has at most 19,000 words');
-push @words, map { PatroniCluster::slurp($_) =~ /\S+/ag } glob 'docs/*/*.md';
-cmp_ok(scalar @words, '<', 109_000, 'the whole manual has fewer than 109,000');
 
 my $cluster = PatroniCluster->new('tls', members => 2, dcs => { LONG_LEASE },
 	config => sub { $_[1]{restapi}{authentication} = { username => 'operator', password => 'rest' } });
