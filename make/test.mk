@@ -5,7 +5,8 @@
 #   make check-all  what CI runs: more tests, sanitizers, linters and other versions of PostgreSQL
 #   make check-bare "make check" in a new, minimal Debian, as root; a part of check-all
 #   make check-release  all that CI leaves out; PARTS='citus manual' runs only those parts.
-#                   It ends with a list of what could not be run on this machine
+#                   Without PARTS it omits those that have passed on this commit
+#   make release-results  the table with which check-release ends: each part, its commit and its result
 #   make tier-NAME  only the TAP tests of that tier of t/plan.txt
 #   make plan       check that every TAP test is in a tier, and every tier within its budget
 #   make record-times   update t/times.txt from the last check, check-all or check-release
@@ -28,7 +29,7 @@
 # does not need root.  Under root, servers run as an unprivileged user (scripts/as-user.sh),
 # who may not be able to read the work tree, so the tests are copied there as well.
 
-.PHONY: check check-all check-bare check-release record-times test-build unit-programs test-programs sanitized-programs unit sanitize fuzz fuzz-node \
+.PHONY: check check-all check-bare check-release release-results record-times test-build unit-programs test-programs sanitized-programs unit sanitize fuzz fuzz-node \
 	compatibility pure layering headers lint symbols store regress tap soak kubernetes \
 	other-servers major-upgrades mixed-releases tap-sanitized clang released plan repeat
 
@@ -44,9 +45,16 @@ check-bare:
 	@scripts/tally-lines.sh 'make check in a bare Debian' scripts/in-bare-debian.sh '$(SUITE)' make check
 
 PLAN_PARTS = $(shell scripts/plan.pl parts)
-PARTS = $(PLAN_PARTS) bare packages arm64 lint mutants fuzz sanitized soak-default soak-witness soak-sites soak-life soak-application
+ALL_PARTS = $(PLAN_PARTS) bare packages arm64 lint mutants fuzz sanitized soak-default soak-witness soak-sites soak-life soak-application
+PARTS = $(shell BUILD='$(BUILD)' scripts/release-results.sh missing $(ALL_PARTS))
 check-release: plan
-	@+scripts/check.sh release $(PARTS)
+	$(if $(filter-out $(ALL_PARTS),$(PARTS)),$(error unknown part "$(filter-out $(ALL_PARTS),$(PARTS))"; the parts are: $(ALL_PARTS)))
+	@+status=0; [ -z '$(PARTS)' ] || scripts/check.sh release $(PARTS) || status=1; \
+		scripts/release-results.sh table $(ALL_PARTS); \
+		scripts/release-results.sh table $(PARTS) > /dev/null && exit $$status
+
+release-results:
+	@scripts/release-results.sh table $(ALL_PARTS)
 
 tier-%: test-build
 	@+runs=$$(scripts/plan.pl list $*) && scripts/tap.sh $$runs

@@ -19,7 +19,8 @@ TIMES=$(realpath "$build")/times.txt
 export TIMES
 # the same source compiles to the same object in every clone
 export CCACHE_NOHASHDIR=1
-: > "$TIMES"
+# the parts of a release may run in several calls
+[ "$mode" = release ] || : > "$TIMES"
 results=$(mktemp -d) || exit 1
 tally=$results/tally
 beside='' idle=''
@@ -139,11 +140,15 @@ check() {
 	cat "$tally.beside.skips" >> "$tally.skips" 2> /dev/null
 }
 
-# No release without a run of the manual's procedures: in that part, a skipped test is a failure.
+# Run a part of "make check-release" with a tally of its own, and keep its result.
 release_part() {
-	skipped=$(wc -l < "$tally.skips")
+	whole=$tally tally=$results/part-$1 commit=$("$here/release-results.sh" commit)
+	touch "$tally" "$tally.skips" "$tally.failures"
+	"$here/release-results.sh" forget "$1"
 	part "release-$1"
-	[ "$1" != manual ] || echo "0 $(($(wc -l < "$tally.skips") - skipped)) skipped procedures of the manual" >> "$tally"
+	"$here/release-results.sh" record "$1" "$commit" "$tally"
+	for suffix in '' .skips .failures; do cat "$tally$suffix" >> "$whole$suffix"; done
+	tally=$whole
 }
 
 part test-build -s -j"$(nproc)"
