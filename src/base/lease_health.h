@@ -143,6 +143,9 @@ typedef struct LeaseHealth
 	_Atomic uint32_t is_inherited[LEASE_FAULT_COUNT]; /* the previous primary had it too */
 
 	LeaseSpace space;
+
+	/* written by supervisor/citus/citus.c: why a Citus group's data is unavailable, or "" */
+	LeaseText citus_lost;
 } LeaseHealth;
 
 extern void lease_text_write(LeaseText *shared, const char *text);

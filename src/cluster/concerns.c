@@ -76,6 +76,10 @@ const ConcernKind concern_kinds[CONCERN_COUNT] = {
 								 "Free space on that node before you switch back." },
 	[CONCERN_SLOT_UNUSED] = { "slot_unused", CONCERN_IS_NOTE,
 							  "Start its consumer, or drop the slot if it is not needed." },
+	[CONCERN_CITUS_DATA_MISSING] = { "citus_data_missing", CONCERN_IS_QUOTED,
+									 "Start the lost group's nodes with their data, or restore the "
+									 "cluster: patroni_ctl restore --name POINT. See "
+									 "docs/citus.md." },
 	[CONCERN_LAST_ERROR] = { "last_error", CONCERN_IS_QUOTED, "" },
 };
 

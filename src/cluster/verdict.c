@@ -845,15 +845,41 @@ group_has_primary(const CitusGroup *group)
 	return false;
 }
 
+/* Only a primary can read the metadata of Citus.  Returns true if that group's has a finding. */
+static bool
+report_missing_data(Judgement *judgement, const ClusterView *view)
+{
+	const ConcernKind *kind = &concern_kinds[CONCERN_CITUS_DATA_MISSING];
+
+	for (int i = 0; view != NULL && i < view->n_members; i++)
+	{
+		json_t *concerns;
+
+		if (!concerns_have(view->members[i].concerns_json, CONCERN_CITUS_DATA_MISSING))
+			continue;
+		concerns = json_loads(view->members[i].concerns_json, 0, NULL);
+		verdict_add(judgement, REASON_CITUS_GROUP_DOWN, NULL, kind->hint, "%s",
+					text_of(concerns, kind->code));
+		json_decref(concerns);
+		return true;
+	}
+	return false;
+}
+
 /* Distributed transactions need every group. */
 static void
 judge_groups(Judgement *judgement)
 {
 	const VerdictFacts *facts = judgement->facts;
 	char hint[VERDICT_TEXT_MAX];
+	bool is_reported;
 
-	for (int i = 0; facts->groups != NULL && facts->is_dcs_reachable && i < facts->groups->count;
-		 i++)
+	if (facts->groups == NULL || !facts->is_dcs_reachable)
+		return;
+	is_reported = report_missing_data(judgement, facts->view);
+	for (int i = 0; !is_reported && i < facts->groups->count; i++)
+		is_reported = report_missing_data(judgement, &facts->groups->items[i].view);
+	for (int i = 0; i < facts->groups->count; i++)
 	{
 		const CitusGroup *group = &facts->groups->items[i];
 

@@ -16,6 +16,8 @@
  *  (2) Moving a primary row waits for no other group to be running.
  *  (3) A row that agrees with the DCS is not changed, and neither is a row of
  *      a group that the DCS does not have.
+ *  (4) A primary row is given only to a server that has the group's data.
+ *      Despite (3), it is taken from one that is known to be empty.
  *-------------------------------------------------------------------------
  */
 #include "ha/citus_plan.h"
@@ -35,6 +37,20 @@
 #define POOLINFO_MARK " dbname=''"
 
 #define HOST_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_:%"
+
+/* Why a server cannot be used for its group; a static text, or NULL if it can. */
+const char *
+citus_identity_text(CitusIdentity identity)
+{
+	static const char *const texts[] = {
+		[CITUS_IS_UNCHECKED] = "the coordinator has not been able to check its data yet",
+		[CITUS_IS_EMPTY] = "its primary is a new server without the group's shards",
+		[CITUS_IS_MISSING] = "it is in pg_dist_node but not in the DCS, and does not respond",
+		[CITUS_HAS_UNKNOWN_SHARDS] = "it has shards that the coordinator does not know",
+	};
+
+	return texts[identity];
+}
 
 /* Are host and port equal?  Like Citus, this does not resolve names. */
 bool
@@ -82,6 +98,8 @@ citus_wanted_read(CitusWanted *wanted, const CitusGroup *group)
 
 	memset(wanted, 0, sizeof(*wanted));
 	wanted->group = group->number;
+	memcpy(wanted->system_identifier, group->view.system_identifier,
+		   sizeof(wanted->system_identifier));
 	if (primary != NULL && member_host_port(primary, wanted->primary.host, &wanted->primary.port))
 		(void) citus_pooler_read(primary->tags_json, &wanted->pooler);
 	for (int i = 0; i < group->view.n_members && i < CLUSTER_MEMBERS_MAX; i++)
@@ -199,6 +217,15 @@ unused_address(const CitusNode *node, const char *word)
 	return address;
 }
 
+/* Was this row taken from an empty server? */
+static bool
+is_withdrawn(const CitusNode *row)
+{
+	CitusAddress withdrawn = unused_address(row, "empty");
+
+	return citus_same_address(&row->address, &withdrawn);
+}
+
 static void
 add_step(CitusPlan *plan, CitusVerb verb, int node_id, CitusAddress address)
 {
@@ -238,7 +265,9 @@ plan_primary(const CitusState *state, const CitusWanted *wanted, const CitusNode
 				 "the primary of group %d is %s:%d, but pg_dist_node has %s:%d", wanted->group,
 				 wanted->primary.host, wanted->primary.port, row->address.host, row->address.port);
 
-	if (other != NULL && !may_displace(state, other, wanted->group))
+	if (wanted->identity != CITUS_IS_EXPECTED)
+		plan->waits = citus_identity_text(wanted->identity);
+	else if (other != NULL && !may_displace(state, other, wanted->group))
 		plan->waits = "a row of another group has that address";
 	else if (row == NULL && other != NULL)
 		add_step(plan, CITUS_UPDATE, other->id, unused_address(other, "demoted"));
@@ -316,7 +345,14 @@ citus_plan_group(const CitusState *state, const CitusWanted *wanted, CitusPlan *
 	plan->waits = NULL;
 	if (wanted->primary.port == 0 || wanted->is_held)
 		return;
-	if (row == NULL || !citus_same_address(&row->address, &wanted->primary))
+	if (row != NULL && wanted->identity == CITUS_IS_EMPTY && !is_withdrawn(row))
+	{
+		snprintf(plan->because, sizeof(plan->because), "group %d cannot be used: %s", wanted->group,
+				 citus_identity_text(wanted->identity));
+		add_step(plan, CITUS_UPDATE, row->id, unused_address(row, "empty"));
+		plan->moves_primary = true;
+	}
+	else if (row == NULL || !citus_same_address(&row->address, &wanted->primary))
 		plan_primary(state, wanted, row, plan);
 	else
 		plan_secondaries(state, wanted, plan);
@@ -341,7 +377,7 @@ citus_plan_poolinfo(const CitusState *state, const CitusNode *node, int own_grou
 	poolinfo[0] = '\0';
 	if (!node->is_primary || wanted == NULL || wanted->primary.port == 0)
 		return false;
-	if (wanted->pooler.port == 0)
+	if (wanted->pooler.port == 0 || is_withdrawn(node))
 		return strstr(node->poolinfo, POOLINFO_MARK) != NULL;
 	address = node->group == own_group ? &wanted->primary : &wanted->pooler;
 	snprintf(poolinfo, CITUS_POOLINFO_MAX, "host=%s port=%d%s", address->host, address->port,

@@ -26,6 +26,16 @@ typedef struct CitusAddress
 	int port; /* 0: there is no address */
 } CitusAddress;
 
+/* Does a group's server have the data that the metadata expects there? */
+typedef enum CitusIdentity
+{
+	CITUS_IS_EXPECTED,
+	CITUS_IS_UNCHECKED,
+	CITUS_IS_EMPTY,			  /* the group should have shards, but this server was never added */
+	CITUS_IS_MISSING,		  /* the DCS lacks the group, and its address does not respond */
+	CITUS_HAS_UNKNOWN_SHARDS, /* it is not in pg_dist_node; adding it would erase its metadata */
+} CitusIdentity;
+
 /* A group as the DCS describes it. */
 typedef struct CitusWanted
 {
@@ -35,6 +45,8 @@ typedef struct CitusWanted
 	bool is_held;		  /* its primary is about to change, and its writers wait */
 	int n_secondaries;
 	CitusAddress secondaries[CLUSTER_MEMBERS_MAX];
+	char system_identifier[32]; /* "" = the group is not initialized */
+	CitusIdentity identity;		/* not from the DCS; see supervisor/citus/identity.c */
 } CitusWanted;
 
 /* A row of pg_dist_node, with its row of pg_dist_poolinfo. */
@@ -85,6 +97,7 @@ typedef struct CitusPlan
 	const char *waits;	/* why there is no step although they differ; static, or NULL */
 } CitusPlan;
 
+extern const char *citus_identity_text(CitusIdentity identity);
 extern bool citus_same_address(const CitusAddress *a, const CitusAddress *b);
 extern bool citus_pooler_read(const char *tags_json, CitusAddress *pooler);
 extern void citus_wanted_read(CitusWanted *wanted, const CitusGroup *group);

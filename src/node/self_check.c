@@ -522,6 +522,7 @@ self_check(const SelfFacts *facts, HaPostgres *postgres)
 	check_crashes(&check);
 	check_command(&check);
 	check_error(&check);
+	add_message(&check, CONCERN_CITUS_DATA_MISSING, &facts->health->citus_lost);
 	memset(postgres->concerns, 0, sizeof(postgres->concerns));
 	for (Concern concern = 0; concern < CONCERN_COUNT; concern++)
 		concerns_add(postgres->concerns, concern, check.texts[concern]);

@@ -86,6 +86,7 @@ static const struct
 	[CONCERN_DISK_LOW] = { "is running out of space for WAL", TO_DISK },
 	[CONCERN_SESSIONS_FAIL] = { "cannot start a session", TO_MEMBER },
 	[CONCERN_CRASHES] = { "has crashed 2 times", TO_MEMBER },
+	[CONCERN_CITUS_DATA_MISSING] = { "Citus group 1 is unusable", NULL },
 };
 
 typedef struct Row
@@ -523,7 +524,8 @@ test_each_reason(void **state)
 	{
 		json_t *health = verdict_with(fault, fault);
 
-		if (!has(health, fault) && strcmp(code_of(fault), "last_error") != 0)
+		if (!has(health, fault) && (fault < FAULT_OF_LEADER || fault >= FAULT_STORE_MOVE ||
+									concern_kinds[concern_of(fault)].weight != CONCERN_IS_QUOTED))
 			fail_msg("the state for %s does not cause it", code_of(fault));
 		if (!leads_to(health, target_of(fault)))
 			fail_msg("%s leads to %s: %s", code_of(fault), look_up(health), json_dumps(health, 0));

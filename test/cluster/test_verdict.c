@@ -465,6 +465,8 @@ test_citus_groups(void **state)
 	assert_judged("down accepted: citus_group_down");
 	citus_groups_apply(&groups, &(ClusterKey){ "1/members/w", STANDBY(""), "s", 3 });
 	assert_judged("healthy accepted:");
+	put("members/a", LEADER_WITH("\"citus_data_missing\":\"Citus group 2 is unusable\""));
+	assert_judged("down accepted: citus_group_down");
 	citus_groups_free(&groups);
 }
 

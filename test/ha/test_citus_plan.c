@@ -44,6 +44,7 @@ reset(void)
 		groups[i].group = i;
 		groups[i].primary = groups[i].pooler = (CitusAddress){ 0 };
 		groups[i].is_held = false;
+		groups[i].identity = CITUS_IS_EXPECTED;
 		groups[i].n_secondaries = 0;
 	}
 }
@@ -431,6 +432,45 @@ test_groups_of_the_dcs(void **unused)
 	citus_groups_free(&all);
 }
 
+static void
+test_only_the_real_server_gets_the_row(void **unused)
+{
+	char poolinfo[CITUS_POOLINFO_MAX];
+	CitusPlan plan;
+	CitusNode *row;
+
+	(void) unused;
+	reset();
+	groups[0].primary = add_row(0, true, address(0))->address;
+	groups[1].primary = address(1);
+	groups[1].pooler = address(3);
+	groups[1].identity = CITUS_HAS_UNKNOWN_SHARDS;
+	citus_plan_group(&state, &groups[1], &plan);
+	assert_int_equal(plan.n_steps, 0);
+	assert_non_null(plan.waits);
+
+	row = add_row(1, true, address(2));
+	groups[1].identity = CITUS_IS_UNCHECKED;
+	citus_plan_group(&state, &groups[1], &plan);
+	assert_int_equal(plan.n_steps, 0);
+
+	/* an empty server at the old address loses the row, and the route through its pooler */
+	row->address = address(1);
+	groups[1].identity = CITUS_IS_EMPTY;
+	citus_plan_group(&state, &groups[1], &plan);
+	assert_int_equal(plan.n_steps, 1);
+	row->address = plan.steps[0].address;
+	assert_non_null(strstr(row->address.host, ".invalid"));
+	citus_plan_group(&state, &groups[1], &plan);
+	assert_int_equal(plan.n_steps, 0);
+	assert_false(citus_plan_poolinfo(&state, row, 0, poolinfo));
+
+	groups[1].identity = CITUS_IS_EXPECTED;
+	citus_plan_group(&state, &groups[1], &plan);
+	assert_int_equal(plan.n_steps, 1);
+	assert_true(citus_same_address(&plan.steps[0].address, &groups[1].primary));
+}
+
 int
 main(void)
 {
@@ -439,6 +479,7 @@ main(void)
 		cmocka_unit_test(test_switchover_exchanges_rows),
 		cmocka_unit_test(test_rows_of_others_stay),
 		cmocka_unit_test(test_adding_needs_active_primaries_only),
+		cmocka_unit_test(test_only_the_real_server_gets_the_row),
 		cmocka_unit_test(test_poolinfo),
 		cmocka_unit_test(test_pooler_tag),
 		cmocka_unit_test(test_groups_of_the_dcs),

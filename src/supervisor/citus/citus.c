@@ -19,6 +19,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "cluster/concerns.h"
 #include "cluster/text.h"
 #include "supervisor/citus/process.h"
 #include "supervisor/citus/citus_watch.h"
@@ -122,6 +123,7 @@ stop_child(CitusChild *child)
 	child->event = NULL;
 	child->channel = NULL;
 	child->is_routed = false;
+	child->lost[0] = '\0';
 }
 
 static void
@@ -196,6 +198,8 @@ take_message(Citus *citus, CitusChild *child, json_t *message)
 		citus_hold_reported(citus, number_of(message, "id"));
 	else if (strcmp(type, "routed") == 0)
 		child->is_routed = true;
+	else if (strcmp(type, "lost") == 0)
+		snprintf(child->lost, sizeof(child->lost), "%s", text_of(message, "text"));
 	else if (strcmp(type, "databases") == 0)
 	{
 		json_decref(citus->databases);
@@ -397,6 +401,24 @@ children_turn(Citus *citus, const Settings *settings)
 	start_child(citus, &citus->discovery, DISCOVERY_RETRY_MS);
 }
 
+/* The member's key carries the text from the lease page to the verdict. */
+static void
+publish_lost(const Citus *citus)
+{
+	LeaseText *shared = &citus->supervisor->page->health.citus_lost;
+	const char *lost = "";
+	char before[LEASE_TEXT_MAX];
+
+	for (const CitusChild *child = citus->children; child != NULL && lost[0] == '\0';
+		 child = child->next)
+		lost = child->lost;
+	if (strcmp(lease_text_read(shared, before), lost) == 0)
+		return;
+	lease_text_write(shared, lost);
+	if (lost[0] != '\0')
+		log_write(LOG_LEVEL_WARNING, lost, "", concern_kinds[CONCERN_CITUS_DATA_MISSING].hint);
+}
+
 /* NULL: out of memory. */
 static Citus *
 create(Supervisor *supervisor)
@@ -430,6 +452,7 @@ citus_turn(Supervisor *supervisor)
 		children_turn(citus, settings);
 	else
 		stop_children(citus);
+	publish_lost(citus);
 	citus_calls_turn(citus);
 	if (citus->wake_ms != 0)
 	{

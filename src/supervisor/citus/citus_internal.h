@@ -22,6 +22,7 @@ typedef struct CitusChild
 	struct event *event;
 	int64_t start_ms; /* it is not started before this time */
 	bool is_routed;
+	char lost[LEASE_TEXT_MAX]; /* its last message of that type */
 } CitusChild;
 
 /* A worker's leader has announced that the primary of its group changes. */

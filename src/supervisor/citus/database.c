@@ -5,7 +5,8 @@
  *
  * It compares the supervisor's last order with the database's catalogs, so it
  * can be killed and started again at any point.  Its parts (nodes.c, deposed.c,
- * routes.c, recovery.c) have sessions of their own, and none waits for another.
+ * routes.c, identity.c, recovery.c) have sessions of their own, and none blocks
+ * another.
  *
  * Invariants:
  *  (1) A statement is sent only while the lease is valid.  When the lease
@@ -30,14 +31,15 @@
 /* DROP DATABASE waits 5 s for other sessions; an unlisted database must remain droppable. */
 #define READS_PER_CONNECTION 3
 
-#define N_FIXED_SESSIONS 6
+#define N_FIXED_SESSIONS 7
 
 static CitusSession *
 session_at(CitusDatabase *database, int index)
 {
 	CitusSession *fixed[N_FIXED_SESSIONS] = { &database->reader,   &database->membership,
 											  &database->poolinfo, &database->authinfo,
-											  &database->recovery, &database->disconnect };
+											  &database->recovery, &database->disconnect,
+											  &database->identity };
 
 	return index < N_FIXED_SESSIONS ? fixed[index]
 									: &database->lanes[index - N_FIXED_SESSIONS].session;
@@ -284,6 +286,7 @@ citus_database_main(const CitusProcess *process)
 			{
 				citus_deposed_turn(&database);
 				citus_routes_turn(&database);
+				citus_identity_turn(&database);
 				citus_nodes_turn(&database);
 			}
 			citus_recovery_turn(&database);

@@ -58,10 +58,11 @@ group_to_json(const CitusWanted *wanted, const CitusHold *hold)
 
 	for (int i = 0; i < wanted->n_secondaries; i++)
 		json_array_append_new(secondaries, address_to_json(&wanted->secondaries[i]));
-	return json_pack("{s:i, s:o, s:o, s:o, s:I, s:I, s:I}", "group", wanted->group, "primary",
-					 address_to_json(&wanted->primary), "pooler", address_to_json(&wanted->pooler),
-					 "secondaries", secondaries, "hold", (json_int_t) hold->id, "until_ms",
-					 (json_int_t) hold->until_ms, "cooldown_ms", (json_int_t) hold->cooldown_ms);
+	return json_pack("{s:i, s:s, s:o, s:o, s:o, s:I, s:I, s:I}", "group", wanted->group, "system",
+					 wanted->system_identifier, "primary", address_to_json(&wanted->primary),
+					 "pooler", address_to_json(&wanted->pooler), "secondaries", secondaries, "hold",
+					 (json_int_t) hold->id, "until_ms", (json_int_t) hold->until_ms, "cooldown_ms",
+					 (json_int_t) hold->cooldown_ms);
 }
 
 /* The message "order", as a new reference.  NULL: out of memory. */
@@ -103,6 +104,8 @@ citus_order_from_json(CitusOrder *order, const json_t *json)
 		order->holds[i] = (CitusHold){ number_of(group, "hold"), number_of(group, "until_ms"),
 									   number_of(group, "cooldown_ms") };
 		wanted->group = (int) number_of(group, "group");
+		snprintf(wanted->system_identifier, sizeof(wanted->system_identifier), "%s",
+				 text_of(group, "system"));
 		wanted->is_held = order->holds[i].id != 0;
 		address_from_json(&wanted->primary, json_object_get(group, "primary"));
 		address_from_json(&wanted->pooler, json_object_get(group, "pooler"));

@@ -9,6 +9,7 @@
  *    log        {level, message, detail, hint}
  *    held       {id}       that hold has its locks, or cannot get them
  *    routed     {}         pg_dist_poolinfo is current, for the first time
+ *    lost       {text}     why a group's data is unavailable; "" = none is (identity.c)
  *    databases  {names}    those that have the extension (discovery.c)
  *-------------------------------------------------------------------------
  */

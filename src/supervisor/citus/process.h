@@ -36,6 +36,17 @@ typedef struct CitusLane
 	const char *waits;	 /* the CitusPlan.waits that is in the log */
 } CitusLane;
 
+/* What is known about the data of one group. */
+typedef struct CitusFinding
+{
+	int group;
+	const char *sql; /* the question that applies; static, or NULL */
+	char system_identifier[32];
+	CitusIdentity identity; /* the last answer, which is reported until there is another */
+	bool is_current;		/* it answers that question, for that system identifier */
+	int64_t ask_ms;			/* when to ask again */
+} CitusFinding;
+
 typedef struct CitusDatabase
 {
 	CitusProcess process;
@@ -53,6 +64,13 @@ typedef struct CitusDatabase
 	int n_lanes;
 	CitusSession membership; /* all other changes of pg_dist_node, one at a time */
 	int membership_index;	 /* in the order: the group that is considered first */
+
+	/* identity.c */
+	CitusSession identity;
+	int asked_group;
+	CitusFinding *findings; /* owned */
+	int n_findings;
+	char lost[LEASE_TEXT_MAX]; /* as it was sent to the supervisor */
 
 	/* deposed.c */
 	CitusSession disconnect;
@@ -89,6 +107,9 @@ extern void citus_database_log(CitusDatabase *database, const char *format, ...)
 /* nodes.c */
 extern void citus_nodes_turn(CitusDatabase *database);
 extern void citus_nodes_stop(CitusDatabase *database);
+
+/* identity.c */
+extern void citus_identity_turn(CitusDatabase *database);
 
 /* deposed.c */
 extern void citus_deposed_add(CitusDatabase *database, const CitusAddress *address);
