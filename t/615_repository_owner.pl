@@ -67,6 +67,7 @@ ok(!is_archived('00000002'), 'its WAL is released, and is not in the repository'
 like(ctl($copy, qw(backup now)), qr/^1 .*is a copy.*--take-over/s, 'it takes no backup');
 like(ctl($copy, qw(backup enable --force)), qr/^1 .*belongs to the cluster at \S+:$original->{port}/s, '... not even with --force');
 $cluster->is_soon(sub { reasons_of($copy) }, 'repository_not_owned', '... and its verdict says so');
+like(ctl($copy, 'list'), qr/is isolated.*isolated_from=null/s, '... and names the isolation, and the command that ends it');
 is(scalar labels_in($repository, $stanza), 2, 'the backups are unchanged');
 ok(is_archived(archive_segment($original)), 'the original continues to archive');
 $cluster->is_soon(sub { reasons_of($original) }, '', '... without a complaint');

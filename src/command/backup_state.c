@@ -527,8 +527,16 @@ static void
 judge_role(const BackupFacts *facts, json_t *reasons)
 {
 	const char *writer = text_of(backup_state_get(facts, "other_owner"), "writer");
+	const char *error = text_of(backup_state_get(facts, "other_owner"), "error");
 
-	if (backup_role(facts) == BACKUP_ROLE_WAITING)
+	if (backup_role(facts) == BACKUP_ROLE_WAITING && error[0] != '\0')
+		add_reason(
+			reasons, REASON_REPOSITORY_NOT_OWNED, NULL,
+			"WAL is kept meanwhile. Make the repository writable, or enable another one: "
+			"patroni_ctl backup enable --repository",
+			json_sprintf("could not take the backup repository over from the cluster at %s: %s",
+						 writer, error));
+	else if (backup_role(facts) == BACKUP_ROLE_WAITING)
 		add_reason(reasons, REASON_REPOSITORY_NOT_OWNED, NULL,
 				   "Wait for backup.owner_timeout. WAL is kept meanwhile.",
 				   json_sprintf(
@@ -597,7 +605,6 @@ judge_expiry(const BackupFacts *facts, json_t *reasons)
 				   json_sprintf("could not expire backups: %s", text_of(expiry, "message")));
 }
 
-/* A copy that has got a repository of its own. */
 static void
 judge_isolation(const BackupFacts *facts, json_t *reasons)
 {
@@ -605,10 +612,12 @@ judge_isolation(const BackupFacts *facts, json_t *reasons)
 	json_t *config = text != NULL && strstr(text, ISOLATION_KEY) ? json_loads(text, 0, NULL) : NULL;
 
 	if (text_of(config, ISOLATION_KEY)[0] != '\0')
-		add_reason(reasons, REASON_CLUSTER_ISOLATED, NULL,
-				   "If it replaces the original, or shares nothing with it, run: " ISOLATION_END,
-				   json_string("this restored cluster runs no subscriptions, scheduled jobs or "
-							   "callbacks, and controls no proxies"));
+		add_reason(
+			reasons, REASON_CLUSTER_ISOLATED, NULL,
+			"If it replaces the original, or shares nothing with it, run: " ISOLATION_END,
+			json_string(
+				"this restored cluster is isolated: it runs no subscriptions, scheduled jobs or "
+				"callbacks, and controls no proxies"));
 	json_decref(config);
 }
 
@@ -628,8 +637,8 @@ list_reasons(const BackupFacts *facts)
 		judge_points(facts, reasons);
 		judge_archive(facts, reasons);
 		judge_expiry(facts, reasons);
-		judge_isolation(facts, reasons);
 	}
+	judge_isolation(facts, reasons);
 	for (int i = 0; i < facts->view->n_members; i++)
 	{
 		const char *name = facts->view->members[i].name;

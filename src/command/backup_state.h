@@ -14,7 +14,8 @@
  *                     fault, fault_kind and files_digest (postgres/backup/backup_catalog.h);
  *                     is_replacement, if it followed an incomplete backup
  *     role            "waiting" or "copy"; absent in the owner (ctl/backup/backup_owner.c)
- *     other_owner     as last seen: writer, serial, renewals, and by whom: member, since_ms
+ *     other_owner     as last seen: writer, serial, renewals, and by whom: member, since_ms;
+ *                     error, why the last takeover failed
  *     found           full backups that this cluster did not take, and may not expire
  *     expiry          why the last one did not happen: held (labels), or message and kept (labels)
  *     archive         the last survey (ctl/backup/backup_survey.c): checked_at, system_id, id,
@@ -32,6 +33,7 @@
  *     verifiers       by name, its scheduled verification since that result: at, directory,
  *                     is_running, and if it could not check: label, message, hint
  *     consent         of "backup enable": repository, take_over, expire (labels)
+ *     chosen          repository and retention, if they were given for this Citus worker group
  *     requested       serial number of the last request; "full_requested", of a full backup
  *     served          the last request that was made before a successful backup began
  *     gap_lsn         the gap in the archive that was known at that time

@@ -146,6 +146,26 @@ a_foreign_backup_is_no_base(void **state)
 }
 
 static void
+a_failed_takeover_and_the_isolation_are_reported(void **state)
+{
+	static char config[] = "{\"isolated_from\":\"/repository\"}";
+	json_t *summary;
+	char *text;
+
+	(void) state;
+	json_object_set_new(key, "role", json_string("waiting"));
+	json_object_set_new(key, "other_owner", json_pack("{s:s}", "error", "Permission denied"));
+	view.config_json = config;
+	assert_string_equal(at(9 * DAY), "none repository_not_owned cluster_isolated");
+	view.config_json = NULL;
+	summary = backup_summary(&facts);
+	text = json_dumps(summary, 0);
+	assert_non_null(strstr(text, "Permission denied"));
+	free(text);
+	json_decref(summary);
+}
+
+static void
 only_the_owner_takes_backups(void **state)
 {
 	(void) state;
@@ -332,6 +352,7 @@ main(void)
 		cmocka_unit_test_setup(repeated_gaps_do_not_cause_continuous_backups, set_up),
 		cmocka_unit_test_setup(a_foreign_backup_is_no_base, set_up),
 		cmocka_unit_test_setup(only_the_owner_takes_backups, set_up),
+		cmocka_unit_test_setup(a_failed_takeover_and_the_isolation_are_reported, set_up),
 		cmocka_unit_test_setup(an_incomplete_backup_is_replaced_but_not_continuously, set_up),
 		cmocka_unit_test_setup(the_primary_must_archive, set_up),
 		cmocka_unit_test_setup(one_standby_verifies, set_up),

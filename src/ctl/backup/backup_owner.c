@@ -28,6 +28,7 @@
 
 #include "base/clock.h"
 #include "base/file.h"
+#include "cluster/fields.h"
 #include "cluster/text.h"
 #include "postgres/backup/backup_catalog.h"
 #include "ctl/backup/backup_isolation.h"
@@ -236,6 +237,9 @@ take_over(BackupAgent *agent, const json_t *record, const json_t *info, const ch
 	{
 		json_decref(found);
 		*error = agent->renewal;
+		if (backup_state_get(&agent->session->facts, "other_owner") != NULL)
+			(void) backup_patch(agent->session, json_pack("{s:{s:o}}", "other_owner", "error",
+														  cluster_json_text(error->message)));
 		return false;
 	}
 	return publish_ownership(agent, found, error);
