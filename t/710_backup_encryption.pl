@@ -11,7 +11,7 @@ plan skip_all => 'pgBackRest is not installed' unless PatroniCluster::program('p
 
 my %path;
 my $cluster = PatroniCluster->new('cipher', members => 1, dcs => { LONG_LEASE }, config => sub {
-	$path{$_} //= PatroniCluster::make_directory("$_[0]{cluster}{base}/$_") for qw(plain new existing);
+	$path{$_} //= PatroniCluster::make_directory("$_[0]{cluster}{base}/$_") for qw(plain new existing rotated);
 	$_[1]{bootstrap}{dcs}{backup} = { repository => $path{plain}, interval => 0, options => { 'compress-type' => 'none' } };
 	small_wal(@_);
 });
@@ -70,4 +70,16 @@ unlike(join('', (map { $cluster->key($_) } qw(config backup)), $node->log_text, 
 	'the passphrase is not in the DCS, the log or the REST API');
 like(enable('new'), qr/^0 /, 'the cluster returns to its former repository');
 is(ctl($node, qw(backup key)), $generated, '... whose passphrase it has kept');
+
+like(ctl($node, qw(rotate-password dcs --force)), qr/^0 /, 'the password that it was derived from is retired');
+like(enable('new'), qr/^0 .*Success.*a retired password yields the passphrase/s, '... which leaves the repository usable, with a warning');
+
+my $saved = $node->{yaml} =~ s/[.]\w+$/.backup/r;
+unlink $saved and mkdir $saved or die "could not block $saved: $!\n";
+my $said = enable('rotated');
+my ($random) = ctl($node, qw(backup key)) =~ /^0 ([0-9a-f]{64})/ or die "there is no passphrase\n";
+
+unlike($generated, qr/$random/, 'a new repository gets another passphrase');
+like($said, qr/^0 (?!.*It is stored).*NOT STORED/s, 'one that could not be stored is not said to be');
+unlike($said, qr/$random/, '... and is not printed without a terminal');
 done_testing();

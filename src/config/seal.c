@@ -231,6 +231,16 @@ secret_configured_key(const json_t *document, Error *error)
 	return ok ? key : NULL;
 }
 
+/* Has a rotation replaced the password that secret_configured_key() uses? */
+bool
+secret_configured_key_is_retired(const json_t *document)
+{
+	const char *setting = key_setting(document);
+	const json_t *written = secret_as_written(document, setting);
+
+	return written != NULL && !json_equal(written, document_get(document, setting));
+}
+
 /* Index 0 is the current one.  NULL: there are no more. */
 static const char *
 random_key(const json_t *document, size_t index)

@@ -23,6 +23,7 @@ typedef enum SealTarget
 /* with the keys of a local configuration */
 extern bool secrets_reseal(const json_t *document, json_t *value, SealTarget target, Error *error);
 extern const char *secret_configured_key(const json_t *document, Error *error);
+extern bool secret_configured_key_is_retired(const json_t *document);
 extern char *secret_seal(const json_t *document, const char *plain, Error *error);
 extern char *secret_unseal(const json_t *document, const char *sealed, Error *error);
 extern bool secret_is_sealed(const char *text);

@@ -46,6 +46,7 @@ extern bool backup_report(const json_t *problem, const char *action, const char 
 
 /* backup_groups.c, backup_points.c */
 extern bool backup_open_group(Ctl *ctl, int group, BackupSession *session);
+extern void backup_note_own_choices(const Ctl *ctl, json_t *patch);
 extern bool backup_means_all_groups(const Ctl *ctl);
 extern int backup_for_all_groups(Ctl *ctl, const char *form);
 extern json_t *backup_points_read(const Settings *settings, Error *error);
@@ -58,7 +59,7 @@ extern json_t *backup_section_create(const json_t *local_document, const char *r
 									 bool may_ask);
 extern bool backup_section_set_repository(json_t *section, const json_t *local_document,
 										  const char *repository, bool may_ask);
-extern void backup_section_save(const Ctl *ctl, const json_t *section);
+extern bool backup_section_save(const Ctl *ctl, const json_t *section);
 extern bool backup_section_update(const Ctl *ctl, const json_t *section, Error *error) MUST_CHECK;
 extern bool backup_section_set_retention(json_t *section, const char *retention);
 extern bool backup_check_host(const Settings *settings);
@@ -77,6 +78,7 @@ extern bool backup_key_choose(const Ctl *ctl, json_t *section, bool is_in_use);
 extern bool backup_cipher_for_setup(const Ctl *ctl, const json_t *local_document, json_t *section);
 extern bool backup_cipher_for_reading(const Ctl *ctl, const json_t *in_force, json_t *section);
 extern bool backup_cipher_for_enable(BackupSession *session, const json_t *model, json_t *section);
+extern void backup_cipher_save(const Ctl *ctl, const json_t *section);
 extern void backup_cipher_explain(const json_t *section, const char *config_path);
 extern bool backup_print_passphrase(BackupSession *session);
 

@@ -12,6 +12,7 @@
  *      operator's copy of it remains valid.
  *  (4) An unattended "backup enable" derives a new passphrase from the configuration file, because
  *      nobody may save a random one.  The derivation never changes.
+ *  (5) Despite (3) and (4), no new repository gets a passphrase that a retired password yields.
  *-------------------------------------------------------------------------
  */
 #include "ctl/backup/backup.h"
@@ -303,6 +304,29 @@ remember(BackupSession *session, const json_t *section)
 								  text_of(section, "cipher_pass")));
 }
 
+/* Invariant (5). */
+static bool
+has_retired_passphrase(const json_t *document, const json_t *section)
+{
+	char derived[SECRET_TEXT_SIZE];
+	Error error;
+	char *passphrase = secret_configured_key_is_retired(document)
+						   ? secret_unseal(document, text_of(section, "cipher_pass"), &error)
+						   : NULL;
+	bool is_retired = passphrase != NULL && derive_passphrase(document, derived, &error) &&
+					  strcmp(passphrase, derived) == 0;
+
+	secret_free(passphrase);
+	explicit_bzero(derived, sizeof(derived));
+	return is_retired;
+}
+
+static bool
+is_attended(const Ctl *ctl)
+{
+	return !ctl->flags[OPTION_FORCE] && isatty(STDIN_FILENO);
+}
+
 static bool
 choose_for_new_stanza(const BackupSession *session, json_t *section)
 {
@@ -322,10 +346,12 @@ choose_for_new_stanza(const BackupSession *session, json_t *section)
 		return true;
 	}
 	/* invariant (3) */
-	if (backup_is_encrypted(in_force) && getenv(PASSPHRASE_VARIABLE) == NULL)
+	if (backup_is_encrypted(in_force) && getenv(PASSPHRASE_VARIABLE) == NULL &&
+		!has_retired_passphrase(ctl->document, in_force))
 		return json_object_set(section, "cipher_pass", json_object_get(in_force, "cipher_pass")) ==
 			   0;
-	if (getenv(PASSPHRASE_VARIABLE) != NULL || (!ctl->flags[OPTION_FORCE] && isatty(STDIN_FILENO)))
+	if (getenv(PASSPHRASE_VARIABLE) != NULL || is_attended(ctl) ||
+		secret_configured_key_is_retired(ctl->document))
 		return set_new_passphrase(ctl->document, section);
 	/* invariant (4) */
 	printf("The passphrase is derived from the %s password in %s, and is only as\n"
@@ -419,6 +445,34 @@ backup_cipher_explain(const json_t *section, const char *config_path)
 			   "It is stored in the directory of %s. Keep a copy of that\n"
 			   "directory outside the cluster. \"patroni_ctl backup key\" prints the passphrase.\n",
 			   config_path);
+}
+
+/*
+ * Save this node's copy of the section, and tell the operator where the passphrase is.  One that
+ * could not be saved is printed, but only to a terminal, because other output may be logged.
+ */
+void
+backup_cipher_save(const Ctl *ctl, const json_t *section)
+{
+	Error error;
+	char *passphrase;
+
+	if (has_retired_passphrase(ctl->document, section))
+		ctl_warn("a retired password yields the passphrase of this repository: to get another one, "
+				 "give a new path with --repository");
+	if (backup_section_save(ctl, section) || !backup_is_encrypted(section))
+	{
+		backup_cipher_explain(section, ctl->path);
+		return;
+	}
+	ctl_warn(
+		"the passphrase is NOT STORED beside the configuration file, and the backups CANNOT BE "
+		"RESTORED without it: keep the output of \"patroni_ctl backup key\" outside the cluster");
+	passphrase = secret_unseal(ctl->document, text_of(section, "cipher_pass"), &error);
+	if (passphrase != NULL && is_attended(ctl) && isatty(STDOUT_FILENO) &&
+		getenv(PASSPHRASE_VARIABLE) == NULL)
+		printf("The passphrase is: %s\n", passphrase);
+	secret_free(passphrase);
 }
 
 /* patroni_ctl backup key */

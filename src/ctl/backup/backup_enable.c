@@ -17,6 +17,7 @@
 #include "cluster/citus_groups.h"
 #include "cluster/text.h"
 #include "command/rolling.h"
+#include "config/isolated.h"
 #include "ctl/store_update.h"
 #include "postgres/backup/repository_owner.h"
 
@@ -334,13 +335,12 @@ enable_section(BackupSession *session, const json_t *model, json_t *section, jso
 		!ctl_confirm(
 			"Archiving needs a rolling restart, which disconnects clients once. Continue?"))
 		return ctl_refuse("backups were not enabled");
+	backup_note_own_choices(session->ctl, consent);
 	/* the new retention precedes the consent to apply it */
 	if (!write_section(session, section) || !backup_patch(session, json_incref(consent)))
 		return false;
-	if (!backup_is_own_group(session->ctl))
-		return true;
-	backup_section_save(session->ctl, section);
-	backup_cipher_explain(section, session->ctl->path);
+	if (backup_is_own_group(session->ctl))
+		backup_cipher_save(session->ctl, section);
 	return true;
 }
 
@@ -355,6 +355,10 @@ enable(BackupSession *session, const json_t *model, json_t *section, int64_t *re
 			  enable_section(session, model, section, restarts, consent) &&
 			  begin_backups(session, restarts, request);
 
+	if (!ok && session->ctl->flags[OPTION_TAKE_OVER] &&
+		text_of(session->config, ISOLATION_KEY)[0] != '\0')
+		ctl_warn("the cluster is still isolated; to end that without the repository, "
+				 "run: " ISOLATION_END);
 	json_decref(consent);
 	json_decref(restarts);
 	return ok;
@@ -397,7 +401,7 @@ backup_enable_group(BackupSession *session, json_t **model)
 			section, json_pack("{s:s}", "point_interval", BACKUP_INITIAL_POINT_INTERVAL));
 	if (!enable(session, followed, section, &request))
 		request = 0;
-	else if (ctl->group == CITUS_COORDINATOR)
+	else if (ctl->group == CITUS_COORDINATOR || *model == NULL)
 	{
 		json_decref(*model);
 		*model = json_incref(section);

@@ -5,6 +5,10 @@
  *
  * Each group has its own section, key and stanza, so a form runs for one group after the other, the
  * coordinator first.  A group that fails does not keep the others from their backups.
+ *
+ * "enable" changes the settings of another group only from a coordinator's node, and only those that
+ * the group shares with the coordinator.  The same command line may be meant for one group, as in
+ * version 1.4, or for all, as in 1.5.
  *-------------------------------------------------------------------------
  */
 #include "ctl/backup/backup.h"
@@ -22,6 +26,7 @@ typedef struct Round
 	json_t *groups;	  /* owned; objects with "number", and for a backup "request" */
 	json_t *group;	  /* the present one */
 	json_t *model;	  /* owned; for backup_enable_group() */
+	json_t *shared;	  /* owned; on a coordinator's node, its section before "enable" */
 	json_t *points;	  /* owned */
 	json_t *failure;  /* owned; of the last attempt to create a point */
 	bool has_points;  /* the coordinator creates them */
@@ -80,6 +85,7 @@ end_round(Round *round, bool ok)
 				 round->failed);
 	json_decref(round->groups);
 	json_decref(round->model);
+	json_decref(round->shared);
 	json_decref(round->points);
 	json_decref(round->failure);
 	return ok && round->failed[0] == '\0' ? CTL_EXIT_OK : CTL_EXIT_ERROR;
@@ -98,7 +104,8 @@ for_each_group(Round *round, GroupStep step, bool has_heading)
 		BackupSession session;
 		bool ok;
 
-		if (json_object_get(round->group, "has_failed") != NULL)
+		if (json_object_get(round->group, "has_failed") != NULL ||
+			json_object_get(round->group, "is_left") != NULL)
 			continue;
 		if (has_heading)
 			printf("Group %d:\n", number);
@@ -150,6 +157,44 @@ find_model_step(Round *round, BackupSession *session)
 	return true;
 }
 
+/* Add to a patch of the key "backup" the settings that "enable" chooses for this worker group itself. */
+void
+backup_note_own_choices(const Ctl *ctl, json_t *patch)
+{
+	if (ctl->is_citus && ctl->group != CITUS_COORDINATOR &&
+		(backup_is_own_group(ctl) || !backup_means_all_groups(ctl)))
+		json_object_set_new(patch, "chosen",
+							json_pack("{s:s*, s:s*}", "repository", ctl->values[OPTION_REPOSITORY],
+									  "retention", ctl->values[OPTION_RETENTION]));
+}
+
+/* Would the value "given", which may be NULL, replace one that is not merely the coordinator's? */
+static bool
+replaces_own(const Round *round, const BackupSession *session, const char *name, const char *given)
+{
+	const json_t *value = json_object_get(session->facts.section, name);
+	const json_t *shared = json_object_get(round->shared, name);
+
+	if (given == NULL || strcmp(text_of(session->facts.section, name), given) == 0)
+		return false;
+	return round->shared == NULL || (value != shared && !json_equal(value, shared)) ||
+		   json_equal(value, json_object_get(json_object_get(session->state, "chosen"), name));
+}
+
+/* The consent to delete backups, too, reaches only groups in the coordinator's repository. */
+static bool
+keeps_own_settings(const Round *round, const BackupSession *session)
+{
+	const Ctl *ctl = round->ctl;
+
+	return is_enabled(session) && !backup_is_own_group(ctl) &&
+		   (replaces_own(round, session, "repository", ctl->values[OPTION_REPOSITORY]) ||
+			replaces_own(round, session, "retention", ctl->values[OPTION_RETENTION]) ||
+			(ctl->flags[OPTION_EXPIRE_EXISTING] &&
+			 strcmp(text_of(session->facts.section, "repository"),
+					text_of(round->shared, "repository")) != 0));
+}
+
 /* The coordinator's failure is usually that of the command line, or the operator's "no". */
 static bool
 enable_step(Round *round, BackupSession *session)
@@ -158,6 +203,15 @@ enable_step(Round *round, BackupSession *session)
 
 	if (!is_coordinator && json_object_get(json_array_get(round->groups, 0), "has_failed") != NULL)
 		return ctl_refuse("this group was left unchanged, because the coordinator failed");
+	if (is_coordinator && backup_is_own_group(round->ctl))
+		round->shared = json_deep_copy(session->facts.section);
+	if (keeps_own_settings(round, session))
+	{
+		printf("This group keeps its own settings. To change them, repeat the command with --group "
+			   "%d.\n",
+			   (int) round->ctl->group);
+		return json_object_set_new(round->group, "is_left", json_true()) == 0;
+	}
 	return note_request(round, backup_enable_group(session, &round->model));
 }
 

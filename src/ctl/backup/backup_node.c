@@ -48,30 +48,6 @@ section_for_copy(const Ctl *ctl, const json_t *section, Error *error)
 	return NULL;
 }
 
-/* Write the copy, with the owner of the configuration file.  A failure is a warning. */
-void
-backup_section_save(const Ctl *ctl, const json_t *section)
-{
-	Error error;
-	json_t *copy = section_for_copy(ctl, section, &error);
-	char *text = json_dumps(copy, JSON_INDENT(2));
-	char path[PATH_MAX];
-	NewFile file = {
-		.path = path, .content = text, .length = text != NULL ? strlen(text) : 0, .mode = 0600
-	};
-
-	json_decref(copy);
-	if (text != NULL)
-		error_set(&error, "there is no configuration file");
-	if (text != NULL && copy_path(ctl, path) && privilege_write(&file, &error))
-		printf("Wrote %s. To restore on new hosts, keep a copy of this node's configuration "
-			   "directory.\n",
-			   path);
-	else
-		ctl_warn("a restore on new hosts will need --repository: %s", error.message);
-	free(text);
-}
-
 /* A copy that root has brought to a new host may still belong to root.  NULL: see "why". */
 static json_t *
 read_copy(const char *path, json_error_t *why)
@@ -84,6 +60,43 @@ read_copy(const char *path, json_error_t *why)
 	else
 		snprintf(why->text, sizeof(why->text), "%s", strerror(errno));
 	return section;
+}
+
+/*
+ * Write the copy, with the owner of the configuration file, and read it back.  False: a warning was
+ * printed.
+ */
+bool
+backup_section_save(const Ctl *ctl, const json_t *section)
+{
+	Error error;
+	json_auto_t *copy = section_for_copy(ctl, section, &error);
+	json_auto_t *stored = NULL;
+	char *text = json_dumps(copy, JSON_INDENT(2));
+	char path[PATH_MAX];
+	NewFile file = {
+		.path = path, .content = text, .length = text != NULL ? strlen(text) : 0, .mode = 0600
+	};
+	json_error_t why;
+
+	if (text != NULL)
+		error_set(&error, "there is no configuration file");
+	if (text != NULL && copy_path(ctl, path) && privilege_write(&file, &error))
+	{
+		stored = read_copy(path, &why);
+		error_set(&error, "could not read file \"%s\" back: %s", path,
+				  stored == NULL ? why.text : "its content differs");
+	}
+	free(text);
+	if (stored == NULL || !json_equal(stored, copy))
+	{
+		ctl_warn("a restore on new hosts will need --repository: %s", error.message);
+		return false;
+	}
+	printf(
+		"Wrote %s. To restore on new hosts, keep a copy of this node's configuration directory.\n",
+		path);
+	return true;
 }
 
 /* Spaces replace the rest of a longer text, so that one write leaves valid JSON. */
