@@ -52,6 +52,9 @@ sub has_two_standbys
 # --- a plain primary and a plain standby ---
 
 init_plain($one);
+append_to($one, 'postgresql.conf', "wal_level = logical\n");
+pg_ctl($one, 'restart');
+$one->sql(q{SELECT pg_create_logical_replication_slot('connector', 'test_decoding')});
 append_to($one, 'pg_hba.conf', qq{host all,replication \\\n "writer",postgres  $cluster->{subnet}.0.0/16 trust # clients\nlocal \@/dev/null,none all reject\n});
 
 # Files that only the primary and its standby have.
@@ -131,6 +134,11 @@ $cluster->is_soon(sub { $one->sql(q{SELECT string_agg(name, ' ') FROM pg_setting
 	'wal_log_hints', 'a parameter waits for a restart, and those of the fence do not');
 $cluster->is_soon(sub { $one->sql("SELECT pending_restart FROM patroni.member WHERE name = '$one->{host}'") }, 't', 'which the member shows');
 is($one->sql(q{SELECT count(*) FROM pg_replication_slots WHERE slot_name = 'by_hand'}), 1, 'the existing slot is kept');
+$cluster->is_soon(sub {
+	$one->sql(q{SELECT count(*) FROM pg_logical_slot_get_changes('connector', NULL, NULL)});
+	answer($two, q{SELECT count(*) FROM pg_replication_slots WHERE slot_name = 'connector'});
+}, 1, 'and a logical one is copied to the standby', every_ms => 500);
+$one->sql(q{SELECT pg_drop_replication_slot('connector')});
 like(ctl($one, qw(setup --existing --force)), qr/^0 .*member already/, 'setup on a member does nothing');
 
 # --- a failover, and a switchover ---

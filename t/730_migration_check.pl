@@ -71,6 +71,13 @@ symlink "$base/bin/postgres", "$base/links/postgres" or BAIL_OUT("symlink: $!");
 	is(check('migration', bin_dir => ''), '0 ', 'and so is the library');
 }
 
+# The beginning of a slot's file: four fields, the name, and the database.
+mkdir "$base/data/$_" for qw(pg_replslot pg_replslot/connector);
+PatroniCluster::spew("$base/data/pg_replslot/connector/state", pack('x16 Z64 L', 'connector', 5));
+like(check('migration'), qr/^0 .*connector: these logical slots are not declared/s, 'an undeclared logical slot is a warning');
+is(check('migration', dynamic => '{"slots": {"connector": {"type": "logical", "database": "app", "plugin": "pgoutput"}}}'), '0 ', 'a declared one is not');
+unlink "$base/data/pg_replslot/connector/state";
+
 my $callback = 'callbacks: {on_start: patroni_aws}';
 
 like(check('migration', server => $callback), qr/^0 .*"master"/s, 'callbacks would get another role');

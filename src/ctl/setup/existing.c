@@ -67,7 +67,10 @@ typedef enum Fact
 	"WHERE CASE vartype WHEN 'integer' THEN setting::int >= minimum " \
 	"ELSE setting <> 'minimal' END ORDER BY name"
 
-#define SLOTS_QUERY "SELECT slot_name FROM pg_replication_slots WHERE NOT temporary ORDER BY 1"
+/* The slots to ignore.  Ignoring a logical one would keep it from being copied to the standbys. */
+#define SLOTS_QUERY \
+	"SELECT slot_name FROM pg_replication_slots WHERE slot_type = 'physical' AND NOT temporary " \
+	"ORDER BY 1"
 
 typedef struct Server
 {
@@ -240,6 +243,7 @@ write_bootstrap(FILE *out, const Server *server, bool is_synchronous, Error *err
 			"    heartbeat_timeout: 2s\n"
 			"    synchronous_mode: %s\n"
 			"    switchover_warmup_timeout: 10\n"
+			"    keep_logical_slots: true  # copy them to the standbys, without declaring them\n"
 			"    postgresql:\n"
 			"      use_pg_rewind: true\n"
 			"      parameters:\n",

@@ -292,21 +292,41 @@ is_declared_slot(const json_t *dynamic, const char *name)
 }
 
 static bool
-has_undeclared_slots(const MigrationNode *node, const char *key, char *detail)
+list_undeclared_slots(const MigrationNode *node, char *detail)
 {
 	char path[PATH_MAX];
-	bool is_kept = false;
 	DIR *slots;
 
 	snprintf(path, sizeof(path), "%s/pg_replslot", node->settings->data_dir);
-	if (!value_to_bool(json_object_get(node->dynamic, key), &is_kept) || !is_kept ||
-		(slots = opendir(path)) == NULL)
+	if ((slots = opendir(path)) == NULL)
 		return false;
 	for (const struct dirent *entry; (entry = readdir(slots)) != NULL;)
 		if (is_logical_slot(path, entry->d_name) && !is_declared_slot(node->dynamic, entry->d_name))
 			name_in(detail, entry->d_name);
 	closedir(slots);
 	return detail[0] != '\0';
+}
+
+static bool
+keeps_undeclared_slots(const MigrationNode *node)
+{
+	bool is_kept = false;
+
+	return value_to_bool(json_object_get(node->dynamic, "keep_logical_slots"), &is_kept) && is_kept;
+}
+
+static bool
+has_undeclared_slots(const MigrationNode *node, const char *key, char *detail)
+{
+	(void) key;
+	return keeps_undeclared_slots(node) && list_undeclared_slots(node, detail);
+}
+
+static bool
+has_unprotected_slots(const MigrationNode *node, const char *key, char *detail)
+{
+	(void) key;
+	return !keeps_undeclared_slots(node) && list_undeclared_slots(node, detail);
 }
 
 /* secrets_resolve() has replaced those keys, but their places are kept. */
@@ -350,6 +370,8 @@ const MigrationItem migration_items[] = {
 	  .message = "this is removed with Patroni's package; migrate without patroni-bgw-compat, or use another command" },
 	{ "postgresql.callbacks", has_callbacks_without_version, ONLY_IN_PATRONI(WARNING),
 	  .message = "callbacks will get the role \"primary\" where Patroni before 4.0 passes \"master\"; to keep that word, set compat_version to Patroni's version, or install patroni-bgw-compat" },
+	{ "slots", has_unprotected_slots, ONLY_IN_PATRONI(WARNING),
+	  .message = "these logical slots are not declared, so a switchover loses them, and patroni_bgw drops them when they are unused; first add them to \"slots\" by name" },
 	{ "restapi", lacks_access_control, ONLY_IN_PATRONI(WARNING),
 	  .message = "patroni_bgw will refuse switchovers, restarts and other changes through the REST API until restapi.authentication, restapi.allowlist or restapi.verify_client is set and the unit is reloaded; to accept them from the members' hosts, add \"allowlist_include_members: true\" to this section; automatic failover is not affected" },
 
