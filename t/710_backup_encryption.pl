@@ -35,6 +35,7 @@ my $config = $cluster->key('config');
 like(edit('options.compress-type=zstd'), qr/^1 .*"node1" could not use.*'zstd' is not allowed/s, 'an invalid value of an option is refused');
 like(edit('options.repo1-retention-diff=0'), qr/^1 .*out of range/s, '... also if only backups use it');
 like(edit('options.backup-standby=y'), qr/^1 .*every backup fail/s, '... and an option that cannot work');
+like(edit("options.repo2-path=$path{new}"), qr/^1 .*use one repository/s, '... and a second repository');
 like(edit('options.proces-max=2'), qr/^1 .*invalid option 'proces-max'/s, '... and an unknown one');
 is($cluster->key('config'), $config, '... and nothing is changed');
 chmod 0, $path{plain};

@@ -464,6 +464,9 @@ judge_backups(const BackupFacts *facts, json_t *reasons)
 	int64_t next = next_scheduled(facts);
 	char limit[LIMIT_TEXT_MAX];
 
+	/* these reasons are the usual stages of "backup enable", which reports a failure itself */
+	if (newest == NULL && facts->now < number_of(facts->state, "enabling_until"))
+		return;
 	if (is_archive_off(facts))
 		add_reason(reasons, REASON_ARCHIVE_OFF, facts->view->leader,
 				   "To turn it on, with a rolling restart if needed: patroni_ctl backup enable",

@@ -33,6 +33,7 @@
  *     verifiers       by name, its scheduled verification since that result: at, directory,
  *                     is_running, and if it could not check: label, message, hint
  *     consent         of "backup enable": repository, take_over, expire (labels)
+ *     enabling_until  until then, the first "backup enable" is expected to be in progress
  *     chosen          repository and retention, if they were given for this Citus worker group
  *     requested       serial number of the last request; "full_requested", of a full backup
  *     served          the last request that was made before a successful backup began

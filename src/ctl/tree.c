@@ -80,8 +80,8 @@ static const char *const layouts[] = { "3.0", "4.0", "4.1", NULL };
 
 const CtlOption ctl_global_options[] = {
 	{ OPTION_CONFIG_FILE, "-c, --config-file", "TEXT",
-	  "Configuration file, by default ~/.config/patroni/patronictl.yaml; also "
-	  "PATRONICTL_CONFIG_FILE. A member's own file will do.",
+	  "Configuration file, by default ~/.config/patroni/patronictl.yaml or, on a node, the "
+	  "member's own, such as /etc/patroni_bgw/main.yml; also PATRONICTL_CONFIG_FILE.",
 	  NULL, false },
 	{ OPTION_DCS_URL, "-d, --dcs-url, --dcs", "TEXT",
 	  "The DCS, as etcd3://HOST:PORT/NAMESPACE; also DCS_URL", NULL, false },
@@ -559,7 +559,7 @@ const CtlCommand ctl_commands[] = {
 	  "Detach the standbys first, then the primary.",
 	  "", 0, 0, false, true, detach_options, command_detach },
 	{ "discard",
-	  "Remove the old data that repairs have kept on this node.\nThat is diverged WAL, a diverged "
+	  "Delete the old data that repairs have kept on this node.\nThat is diverged WAL, a diverged "
 	  "data directory, the data before a restore, and that of a failed bootstrap. "
 	  "\"check\" lists them.",
 	  "", 0, 0, false, false, promote_options, command_discard },
@@ -581,8 +581,9 @@ const CtlCommand ctl_commands[] = {
 	  "The user is that of -U, else postgresql.authentication.superuser of the configuration "
 	  "file, else as for psql.",
 	  CLUSTER, 0, 1, true, true, explain_options, command_explain },
-	{ "failover", "Promote a standby.\nWhat the replica has not received is lost.", CLUSTER, 0, 1,
-	  true, false, failover_options, command_failover },
+	{ "failover",
+	  "Promote a standby, which can lose commits.\nWhat the standby has not received is lost.",
+	  CLUSTER, 0, 1, true, false, failover_options, command_failover },
 	{ "flush", "Discard scheduled events", "CLUSTER_NAME [MEMBER_NAMES]... {restart|switchover}", 2,
 	  -1, true, false, flush_options, command_flush },
 	{ "forget",
@@ -612,7 +613,7 @@ const CtlCommand ctl_commands[] = {
 	  command_proxy },
 	{ "query", "Run an SQL statement on a member", CLUSTER, 0, 1, true, false, query_options,
 	  command_query },
-	{ "reinit", "Reinitialize cluster member.\nIts data directory is replaced by a new clone.",
+	{ "reinit", "Replace a member's data directory with a new clone.\nIts own data is lost.",
 	  CLUSTER_MEMBERS, 1, -1, true, false, reinit_options, command_reinit },
 	{ "reload", "Reload cluster member configuration", CLUSTER_MEMBERS, 1, -1, true, false,
 	  reload_options, command_reload },
@@ -626,7 +627,7 @@ const CtlCommand ctl_commands[] = {
 	{ "restart", "Restart cluster member", CLUSTER_MEMBERS, 1, -1, true, false, restart_options,
 	  command_restart },
 	{ "restore",
-	  "Restore the whole cluster from a backup, to a point in time.\nThis node becomes the "
+	  "Restore the whole cluster to a point in time, undoing later commits.\nThis node becomes the "
 	  "primary. "
 	  "The old data is kept until \"discard\", and a failed restore returns to it. Without a "
 	  "target, "
@@ -656,7 +657,7 @@ const CtlCommand ctl_commands[] = {
 	{ "site-agent", "Follow a restore or upgrade of the other site", "", 0, 0, false, false,
 	  no_options, command_site_agent },
 	{ "site-failover",
-	  "Make the standby site the primary site after the other one has failed.\nIt waits until the "
+	  "Promote the standby site after a failure, which can lose commits.\nIt waits until the "
 	  "site lease has expired. What the site has not received is lost.",
 	  CLUSTER, 0, 1, true, false, site_failover_options, command_site_failover },
 	{ "site-leave",
@@ -668,8 +669,8 @@ const CtlCommand ctl_commands[] = {
 	  "witness DCS.",
 	  "FILE", 1, 1, false, false, site_repair_options, command_site_move_witness },
 	{ "site-rebuild",
-	  "Clone the standby site again.\nOne member copies the primary site, and the others copy that "
-	  "member.",
+	  "Replace the standby site's data with a new clone.\nOne member clones the primary site, and "
+	  "the others clone that member.",
 	  CLUSTER, 0, 1, true, false, site_repair_options, command_site_rebuild },
 	{ "site-switchover", "Exchange the roles of two sites, without data loss.", CLUSTER, 0, 1, true,
 	  false, site_switchover_options, command_site_switchover },

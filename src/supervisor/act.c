@@ -445,6 +445,8 @@ act_carry_out(void *context, const HaAction *action)
 						 member_role_name(action->role));
 			break;
 		case HA_EXIT:
+			if (supervisor->is_over)
+				break; /* the HA loop repeats the action in each step */
 			if (action->exit_code == HA_EXIT_FOREIGN && agent_runner_follow_back(supervisor))
 				break;
 			log_write(action->exit_code == 0 ? LOG_LEVEL_LOG : LOG_LEVEL_FATAL,

@@ -166,6 +166,17 @@ a_failed_takeover_and_the_isolation_are_reported(void **state)
 }
 
 static void
+enabling_raises_no_alarm_for_a_while(void **state)
+{
+	(void) state;
+	json_object_del(key, "backups");
+	json_object_set_new(key, "members", json_pack("{s:{s:b}}", "a", "is_archive_off", true));
+	json_object_set_new(key, "enabling_until", json_integer(MIDNIGHT + 600));
+	assert_string_equal(at(599), "full");
+	assert_string_equal(at(600), "full archive_off backup_overdue");
+}
+
+static void
 only_the_owner_takes_backups(void **state)
 {
 	(void) state;
@@ -352,6 +363,7 @@ main(void)
 		cmocka_unit_test_setup(repeated_gaps_do_not_cause_continuous_backups, set_up),
 		cmocka_unit_test_setup(a_foreign_backup_is_no_base, set_up),
 		cmocka_unit_test_setup(only_the_owner_takes_backups, set_up),
+		cmocka_unit_test_setup(enabling_raises_no_alarm_for_a_while, set_up),
 		cmocka_unit_test_setup(a_failed_takeover_and_the_isolation_are_reported, set_up),
 		cmocka_unit_test_setup(an_incomplete_backup_is_replaced_but_not_continuously, set_up),
 		cmocka_unit_test_setup(the_primary_must_archive, set_up),

@@ -23,6 +23,10 @@
 
 #define MEMBER_TIMEOUT_MS 120000
 
+/* How long the verdict allows for the rolling restart, and then for the first backup to begin. */
+#define RESTART_GRACE_S 600
+#define BEGIN_GRACE_S	30
+
 static bool
 cluster_is_ready(const BackupSession *session)
 {
@@ -320,6 +324,13 @@ review_repository(BackupSession *session, const json_t *section, json_t *patch)
 }
 
 static bool
+allow_time(BackupSession *session, int seconds)
+{
+	return backup_patch(session, json_pack("{s:I}", "enabling_until",
+										   (json_int_t) clock_wall_ms() / 1000 + seconds));
+}
+
+static bool
 enable_section(BackupSession *session, const json_t *model, json_t *section, json_t *restarts,
 			   json_t *consent)
 {
@@ -335,6 +346,9 @@ enable_section(BackupSession *session, const json_t *model, json_t *section, jso
 		!ctl_confirm(
 			"Archiving needs a rolling restart, which disconnects clients once. Continue?"))
 		return ctl_refuse("backups were not enabled");
+	if (text_of(session->facts.section, "repository")[0] == '\0' &&
+		!allow_time(session, RESTART_GRACE_S))
+		return false;
 	backup_note_own_choices(session->ctl, consent);
 	/* the new retention precedes the consent to apply it */
 	if (!write_section(session, section) || !backup_patch(session, json_incref(consent)))
@@ -355,6 +369,8 @@ enable(BackupSession *session, const json_t *model, json_t *section, int64_t *re
 			  enable_section(session, model, section, restarts, consent) &&
 			  begin_backups(session, restarts, request);
 
+	if (number_of(session->state, "enabling_until") > clock_wall_ms() / 1000)
+		(void) allow_time(session, ok ? BEGIN_GRACE_S : 0);
 	if (!ok && session->ctl->flags[OPTION_TAKE_OVER] &&
 		text_of(session->config, ISOLATION_KEY)[0] != '\0')
 		ctl_warn("the cluster is still isolated; to end that without the repository, "

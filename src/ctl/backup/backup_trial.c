@@ -18,6 +18,32 @@
 #define ANSWER_TIMEOUT_MS 120000
 
 /*
+ * Nothing creates a stanza in a second repository, and with a repository host pgBackRest takes backups
+ * only there.  False: see "error".
+ */
+static bool
+uses_one_local_repository(const json_t *options, Error *error)
+{
+	const char *name;
+	const json_t *value;
+
+	json_object_foreach((json_t *) options, name, value)
+	{
+		const char *number = text_after(name, "repo");
+
+		if (strcmp(name, "repo1-host") != 0 && (number == NULL || strtol(number, NULL, 10) <= 1))
+			continue;
+		error_set(error,
+				  "the option %s cannot work: the built-in backups use one repository, without a "
+				  "repository host",
+				  name);
+		error_hint(error, "Configure pgBackRest yourself; see docs/reference/backup-tools.md.");
+		return false;
+	}
+	return true;
+}
+
+/*
  * BackupProbe: does pgBackRest accept the options?  It checks only those of the command that it
  * runs or explains.  Its warning about an unknown option would corrupt the output that we parse.
  */
@@ -31,6 +57,8 @@ backup_options_check(const Settings *settings, void *unused, Error *error)
 	(void) unused;
 	if (json_object_size(options) == 0)
 		return true;
+	if (!uses_one_local_repository(options, error))
+		return false;
 	if (json_is_true(json_object_get(options, "backup-standby")) ||
 		strcmp(text_of(options, "backup-standby"), "y") == 0)
 	{

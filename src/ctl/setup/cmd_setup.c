@@ -835,7 +835,7 @@ start(const Setup *setup)
 			   "the other servers runs.\nTo create a new, empty DCS instead, run: rm %s\n",
 			   marker);
 	else
-		puts(setup->is_added
+		puts(setup->is_added || !setup->settings.may_bootstrap
 				 ? "Started. Wait until \"patroni_ctl check\" reports no problem."
 				 : "Started. A new cluster is initialized once all of its nodes are up.");
 	return true;
@@ -914,8 +914,9 @@ print_connection_strings(const Setup *setup)
 	json_decref(servers);
 }
 
+/* Only the first node explains how to connect. */
 static void
-print_next_steps(const Setup *setup)
+print_next_steps(const Setup *setup, bool is_first)
 {
 	const json_t *rest = json_object_get(setup->document, "restapi");
 	const char *user = text_of(json_object_get(rest, "authentication"), "username");
@@ -927,6 +928,12 @@ print_next_steps(const Setup *setup)
 		   "    patroni_ctl -c %s check\n"
 		   "    patroni_ctl -c %s list\n",
 		   setup->path, setup->path);
+	if (!is_first)
+	{
+		printf("To show the connection string:\n    patroni_ctl -c %s dsn --driver libpq\n",
+			   setup->path);
+		return;
+	}
 	if (setup->settings.citus.is_enabled)
 		puts("On the coordinator's leader, create the role app; see docs/citus.md.");
 	else
@@ -1092,7 +1099,8 @@ set_up(Setup *setup)
 	if (ctl->flags[OPTION_EXISTING])
 		existing_print_next_steps(setup->path);
 	else if (!setup->is_witness && !setup->is_added)
-		print_next_steps(setup);
+		print_next_steps(setup, is_new || strcmp(setup->store.voters[0].host,
+												 setup->settings.connect_host) == 0);
 	return true;
 }
 
