@@ -48,7 +48,7 @@ install-programs: programs $(BUILD)/patroni.yml.5 $(BUILD)/patroni_supervisor.1 
 	sed 's,/usr/lib/postgresql/15/bin,$(SERVER_BINDIR),; s,/postgresql/15/,/postgresql/$(MAJOR)/,; s,/var/lib/postgresql,$(SERVER_HOME),' \
 		examples/patroni.yml > $(BUILD)/patroni.yml.sample
 	$(INSTALL) -m 644 $(BUILD)/patroni.yml.sample '$(DESTDIR)$(SYSCONFDIR)'
-	$(INSTALL) -m 644 README.md CHANGELOG.md LICENSE '$(DESTDIR)$(DOCDIR)'
+	$(INSTALL) -m 644 README.md CHANGELOG.md CONTRIBUTING.md LICENSE '$(DESTDIR)$(DOCDIR)'
 	$(INSTALL) -m 644 $(wildcard docs/*.md docs/*.svg docs/*.png) '$(DESTDIR)$(DOCDIR)/docs'
 	$(INSTALL) -D -m 644 -t '$(DESTDIR)$(DOCDIR)/docs/reference' $(wildcard docs/reference/*.md)
 	$(INSTALL) -m 644 $(wildcard docs/internals/*.md docs/internals/*.svg) '$(DESTDIR)$(DOCDIR)/docs/internals'
