@@ -26,6 +26,8 @@
 #include "backend/consumer_hold.h"
 #include "backend/compat.h"
 #include "backend/disk_full.h"
+#include "backend/drop_names.h"
+#include "backend/extension_schema.h"
 #include "backend/fence.h"
 #include "backend/health_record.h"
 #include "backend/isolation.h"
@@ -38,6 +40,7 @@
 #include "backend/standalone/standalone.h"
 #include "backend/sync.h"
 #include "backend/synchronous.h"
+#include "backend/user_code.h"
 #include "backend/wal_sent.h"
 #include "backend/worker_hold.h"
 #include "backend/worker_wakeup.h"
@@ -335,6 +338,9 @@ register_worker(void)
 void
 _PG_init(void)
 {
+	/* the exceptions: these two protect a session, not the cluster */
+	user_code_init();
+	extension_schema_init();
 	if (!process_shared_preload_libraries_in_progress)
 		return;
 	worker_hold_init();
@@ -361,6 +367,7 @@ _PG_init(void)
 		on_proc_exit(remove_lease_page, (Datum) 0);
 		fence_init();
 		disk_full_init();
+		drop_names_init();
 		health_record_init();
 		origin_hold_init();
 		recovery_init();

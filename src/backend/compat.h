@@ -106,6 +106,15 @@ compat_required_privileges(const PlannedStmt *plan)
 	return privileges;
 }
 
+/* 16: ExecutorCheckPerms_hook gets that list too. */
+#if PG_VERSION_NUM >= 160000
+#define COMPAT_PERMISSIONS_PARAMETERS List *tables, List *permissions, bool reports
+#define COMPAT_PERMISSIONS_ARGUMENTS  tables, permissions, reports
+#else
+#define COMPAT_PERMISSIONS_PARAMETERS List *tables, bool reports
+#define COMPAT_PERMISSIONS_ARGUMENTS  tables, reports
+#endif
+
 /* 19: the replication origin of this session is a field of a struct; needs replication/origin.h. */
 #if PG_VERSION_NUM >= 190000
 #define COMPAT_SESSION_ORIGIN			(replorigin_xact_state.origin)

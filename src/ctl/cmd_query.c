@@ -19,6 +19,7 @@
 #include "cluster/text.h"
 #include "ctl/cluster_health.h"
 #include "postgres/session.h"
+#include "postgres/trust.h"
 
 /* Types whose values are not simply texts for Python; pg_type.dat. */
 enum
@@ -46,6 +47,7 @@ typedef struct Query
 	const json_t *role_options; /* of the configuration file, if its role is used */
 	const struct Query *second_choice; /* the superuser, if the login above is refused */
 	PGconn *connection;
+	bool reads_extension; /* the SQL is ours */
 	bool is_explain;
 	bool is_server_down; /* for explain: the connection failed, and not because of the login */
 	char error[ERROR_TEXT_MAX]; /* what the server or libpq said last */
@@ -297,6 +299,25 @@ done:
 	cluster_unload(cluster);
 }
 
+/* The owner of the database can set a search_path, and can create a schema "patroni" of its own. */
+static bool
+may_read_extension(Query *query, json_t *rows)
+{
+	static const char sql[] =
+		"SET search_path = pg_catalog; SELECT message FROM (" TRUST_SCHEMA_SQL ") s(message), "
+		"pg_roles WHERE rolname = session_user AND rolsuper";
+	PGresult *result = PQexec(query->connection, sql);
+	bool ok = PQresultStatus(result) == PGRES_TUPLES_OK && PQntuples(result) == 0;
+
+	if (PQntuples(result) > 0)
+		snprintf(query->error, sizeof(query->error), "%s. Run: " TRUST_SCHEMA_REMEDY,
+				 PQgetvalue(result, 0, 0));
+	else if (!ok)
+		take_error(query, rows, result);
+	PQclear(result);
+	return ok;
+}
+
 /* Run the SQL; *columns stays NULL when there are none. */
 static void
 run_query(Query *query, json_t **columns, json_t *rows)
@@ -307,7 +328,7 @@ run_query(Query *query, json_t **columns, json_t *rows)
 	query->error[0] = '\0';
 	if (query->connection == NULL)
 		open_connection(query, rows);
-	if (query->connection == NULL)
+	if (query->connection == NULL || (query->reads_extension && !may_read_extension(query, rows)))
 		return;
 	result = PQexec(query->connection, query->sql);
 	switch (PQresultStatus(result))
@@ -560,7 +581,7 @@ show_view(Ctl *ctl, const char *sql, bool is_explain)
 {
 	const char *format = ctl->values[OPTION_FORMAT] != NULL ? ctl->values[OPTION_FORMAT] : "pretty";
 	bool is_data = strcmp(format, "json") == 0 || format[0] == 'y';
-	Query query = { .sql = sql, .is_explain = is_explain };
+	Query query = { .sql = sql, .reads_extension = true, .is_explain = is_explain };
 	char *password = NULL;
 	int status = CTL_EXIT_OK;
 

@@ -23,6 +23,7 @@
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
 #include "postgres/session_timeouts.h"
+#include "postgres/trust.h"
 
 #define PARAMETERS_MAX 128 /* libpq 18 has 50 keywords */
 
@@ -30,7 +31,7 @@
 #define ROLE_OPTION "-c role=none "
 #define NEUTRAL_OPTIONS \
 	"-c search_path=pg_catalog -c default_transaction_read_only=off " \
-	"-c default_transaction_isolation=read\\ committed"
+	"-c default_transaction_isolation=read\\ committed -c " TRUST_SETTING "=on"
 
 #define UNLOGGED_SETTINGS(X) \
 	X("log_statement=none") \

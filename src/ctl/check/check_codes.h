@@ -49,6 +49,7 @@
 	X(CHECK_CONFIGURATION_ERROR, "configuration_error", "problem") \
 	X(CHECK_COLLATION_DIFFERS, "collation_differs", "problem") \
 	X(CHECK_FOREIGN_CONFIG_DIR, "foreign_config_dir", "problem") \
+	X(CHECK_EXTENSION_UNTRUSTED, "extension_untrusted", "problem") \
 	X(CHECK_EXTENSION_OUTDATED, "extension_outdated", "problem") \
 	X(CHECK_PROXY_PROBLEM, "proxy_problem", "problem") \
 	X(CHECK_PROXY_NOT_CONFIGURED, "proxy_not_configured", "problem") \

@@ -19,6 +19,7 @@
 #include "ctl/check/check_settings.h"
 #include "ctl/member_login.h"
 #include "postgres/backup/archive_backlog.h"
+#include "postgres/trust.h"
 
 #define RELOAD "patroni_ctl reload $"
 
@@ -149,6 +150,9 @@ static const struct
 			"'/postgresql/([0-9]{2})/([^/]+)/postgresql[.]conf$') AS part WHERE part[1]::int <> "
 			"current_setting('server_version_num')::int / 10000",
 	  "move config_dir: see \"Remove the old packages\" in docs/major-upgrade.md" },
+	{ CHECK_EXTENSION_UNTRUSTED,
+	  GIVEN "SELECT message FROM (" TRUST_SCHEMA_SQL ") s(message), given WHERE leads",
+	  TRUST_SCHEMA_REMEDY },
 	{ CHECK_EXTENSION_OUTDATED,
 	  GIVEN "SELECT format('the extension is at %s, not %s', installed_version, default_version) "
 			"FROM pg_available_extensions, given WHERE leads AND name = 'patroni_bgw' AND "

@@ -1,0 +1,34 @@
+/*-------------------------------------------------------------------------
+ *
+ * trust.h
+ *      What the server's library and its clients share to keep users' code from superusers.
+ *-------------------------------------------------------------------------
+ */
+#ifndef PATRONI_POSTGRES_TRUST_H
+#define PATRONI_POSTGRES_TRUST_H
+
+/*
+ * The parameter of backend/user_code.c.  Its prefix is not the reserved one, so a server with an
+ * older library, or with none, accepts and ignores it.
+ */
+#define TRUST_SETTING "patroni_session.restrict_user_code"
+
+/*
+ * Returns a message if the schema "patroni", or code in it, belongs to a role that is not a
+ * superuser.  The search_path must be pg_catalog.
+ */
+#define TRUST_SCHEMA_SQL \
+	"SELECT format('%s belongs to role \"%s\", which is not a superuser', " \
+	"pg_describe_object(class, object, 0), rolname) FROM pg_namespace n, LATERAL (" \
+	"SELECT 1, n.tableoid, n.oid, nspowner " \
+	"UNION ALL SELECT 2, tableoid, oid, oprowner FROM pg_operator WHERE oprnamespace = n.oid " \
+	"UNION ALL SELECT 3, tableoid, oid, proowner FROM pg_proc WHERE pronamespace = n.oid " \
+	"UNION ALL SELECT 4, tableoid, oid, relowner FROM pg_class WHERE relnamespace = n.oid AND " \
+	"relkind = 'v') o(rank, class, object, owner), pg_roles r " \
+	"WHERE nspname = 'patroni' AND r.oid = owner AND NOT rolsuper ORDER BY rank, object LIMIT 1"
+
+#define TRUST_SCHEMA_REMEDY \
+	"DROP EXTENSION IF EXISTS patroni_bgw; ALTER SCHEMA patroni RENAME TO patroni_old; " \
+	"CREATE EXTENSION patroni_bgw"
+
+#endif /* PATRONI_POSTGRES_TRUST_H */
