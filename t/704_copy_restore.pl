@@ -83,7 +83,8 @@ DROP TABLE "Or*ders", big CASCADE; DROP SCHEMA "S.1" CASCADE;
 END
 my @drops = drops('--since', $since);
 is(join("\n", map { "$_->{Database}|$_->{Change}|$_->{Tables}" } @drops),
-	join("\n", "$database|rewrite|public.items", 'gone|drop database|', "$database|truncate|public.lines, public.events", ("$database|drop|") x 2),
+	join("\n", "$database|rewrite|public.items", 'gone|drop database|', "$database|truncate|public.lines, public.events",
+		qq{$database|drop|public."Or*ders", public.recent, public.big}, qq{$database|drop|"S.1".big, "S.1".cache}),
 	'the list has what removed data, and no rollback, REINDEX or ALTER SEQUENCE');
 like(ctl($node, qw(copy drops)), qr/^0 (?:.*?\| drop  ){3}.* copy create --database 'a=b .* --lsn $drops[-1]{LSN}\s/s, 'by default it covers an hour, and prints the next command');
 like(ctl($node, qw(copy create --lsn), $drops[1]{LSN}), qr/^0 .*segment \d+ of /s, 'a copy is created just before DROP DATABASE, with progress');

@@ -15,6 +15,7 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "base/clock.h"
@@ -31,26 +32,26 @@
 
 /* Begin an indented line with a command that acts on the same member as this one. */
 void
-copy_print_command(const Ctl *ctl, const char *verb)
+copy_print_command(FILE *out, const Ctl *ctl, const char *verb)
 {
-	fputs("  ", stdout);
-	copy_print_option("", program_invocation_name);
-	copy_print_option("-c", ctl->values[OPTION_CONFIG_FILE] != NULL ? ctl->path : "");
-	printf(" copy %s", verb);
+	fputs("  ", out);
+	copy_print_option(out, "", program_invocation_name);
+	copy_print_option(out, "-c", ctl->values[OPTION_CONFIG_FILE] != NULL ? ctl->path : "");
+	fprintf(out, " copy %s", verb);
 }
 
 /* Print an option with its value, quoted for the shell; nothing if the value is empty. */
 void
-copy_print_option(const char *option, const char *value)
+copy_print_option(FILE *out, const char *option, const char *value)
 {
 	const char *quote = value[strspn(value, NAME_CHARACTERS "./:")] != '\0' ? "'" : "";
 
 	if (value[0] == '\0')
 		return;
-	printf(" %s %s", option, quote);
+	fprintf(out, " %s %s", option, quote);
 	for (; *value != '\0'; value++)
-		printf("%s%c", *value == '\'' ? "'\\'" : "", *value);
-	fputs(quote, stdout);
+		fprintf(out, "%s%c", *value == '\'' ? "'\\'" : "", *value);
+	fputs(quote, out);
 }
 
 static const char *
@@ -162,6 +163,9 @@ check_restore(const Ctl *ctl)
 		return "Invalid value for '--schema' or '--as': expected a name of 1 to 63 bytes.";
 	if (ctl->flags[OPTION_DATA_ONLY] && (ctl->n_pairs == 0 || ctl->values[OPTION_NEW_NAME] != NULL))
 		return "'--data-only' needs '--table', and excludes '--as'.";
+	if (ctl->flags[OPTION_LARGE_OBJECTS] &&
+		(ctl->flags[OPTION_DATA_ONLY] || ctl->values[OPTION_NEW_NAME] != NULL))
+		return "'--large-objects' excludes '--data-only' and '--as'.";
 	return ctl->values[OPTION_NEW_NAME] != NULL && ctl->n_pairs > 1 ? "'--as' is for one table."
 																	: NULL;
 }
@@ -186,7 +190,8 @@ read_arguments(const Ctl *ctl, const char *verb, const char *name, json_t *plan)
 		 json_object_set_new(request, "database", json_string(database)) != 0))
 		return "Invalid value for '--database': expected the name of a database.";
 	if (!is_restore && (ctl->n_pairs > 0 || ctl->values[OPTION_SCHEMA] != NULL ||
-						ctl->values[OPTION_NEW_NAME] != NULL || ctl->flags[OPTION_DATA_ONLY]))
+						ctl->values[OPTION_NEW_NAME] != NULL || ctl->flags[OPTION_DATA_ONLY] ||
+						ctl->flags[OPTION_LARGE_OBJECTS] || ctl->flags[OPTION_TRUST_OWNERS]))
 		return "These options are for 'copy restore'.";
 	if (ctl->values[OPTION_SINCE] != NULL && strcmp(verb, "drops") != 0)
 		return "'--since' is for 'copy drops'.";
@@ -206,6 +211,34 @@ read_arguments(const Ctl *ctl, const char *verb, const char *name, json_t *plan)
 		((strcmp(verb, "list") == 0 || strcmp(verb, "drops") == 0) && ctl->n_words < 2))
 		return NULL;
 	return "Expected 'list', 'drops', 'create [NAME]', 'restore [NAME]' or 'remove [NAME]'.";
+}
+
+/* Returns what is wrong with the text, or NULL.  "yesterday" begins at local midnight, as in SQL. */
+static const char *
+read_since(const char *text, When *since)
+{
+	int64_t now_ms = clock_wall_ms();
+	time_t now = (time_t) (now_ms / 1000);
+	bool is_yesterday = strcmp(text, "yesterday") == 0;
+	bool has_unit = text[strspn(text, "0123456789. ")] != '\0';
+	char ago[64];
+	struct tm day;
+
+	if ((is_yesterday || strcmp(text, "today") == 0) && localtime_r(&now, &day) != NULL)
+	{
+		day.tm_mday -= is_yesterday;
+		day.tm_hour = day.tm_min = day.tm_sec = 0;
+		day.tm_isdst = -1;
+		*since = (When){ .wall_us = (int64_t) mktime(&day) * 1000000 };
+	}
+	else if (!restore_time_parse(text, now_ms, since) &&
+			 !(has_unit && snprintf(ago, sizeof(ago), "%s ago", text) < (int) sizeof(ago) &&
+			   restore_time_parse(ago, now_ms, since)))
+		return "Invalid value for '--since': expected a time such as '2026-12-24 10:00', '1 day "
+			   "ago', '2h' or 'yesterday'.";
+	return since->wall_us / 1000 > now_ms
+			   ? "Invalid value for '--since': it is in the future. Check its time zone."
+			   : NULL;
 }
 
 static bool
@@ -236,9 +269,8 @@ command_copy(Ctl *ctl)
 	When since;
 	int status;
 
-	if (mistake == NULL && !restore_time_parse(period, clock_wall_ms(), &since))
-		mistake = "Invalid value for '--since': expected a time such as '2026-12-24 10:00' or '1 "
-				  "day ago'.";
+	if (mistake == NULL)
+		mistake = read_since(period, &since);
 	if (mistake != NULL)
 		status = ctl_usage_error(ctl, "%s", mistake);
 	else

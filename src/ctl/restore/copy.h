@@ -90,7 +90,7 @@ extern PGconn *copy_connect_primary(const Settings *settings, const CtlGroup *gr
 extern Lsn copy_archive_recent_wal(PGconn *primary, Error *error);
 
 /* cmd_copy.c */
-extern void copy_print_command(const Ctl *ctl, const char *verb);
-extern void copy_print_option(const char *option, const char *value);
+extern void copy_print_command(FILE *out, const Ctl *ctl, const char *verb);
+extern void copy_print_option(FILE *out, const char *option, const char *value);
 
 #endif /* PATRONI_CTL_RESTORE_COPY_H */

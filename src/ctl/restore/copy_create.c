@@ -440,21 +440,22 @@ print_psql(const Copy *copy, const Settings *member, const char *database)
 	if (owner != NULL)
 		printf("runuser -u %s -- ", owner->pw_name);
 	fputs("psql", stdout);
-	copy_print_option("-h", copy_host(copy, host));
+	copy_print_option(stdout, "-h", copy_host(copy, host));
 	printf(" -p %d", SCRATCH_PORT);
-	copy_print_option("-U", scratch_superuser(member));
-	copy_print_option("-d", strpbrk(database, "=:") != NULL ? copy_conninfo(database, conninfo)
-															: database);
+	copy_print_option(stdout, "-U", scratch_superuser(member));
+	copy_print_option(stdout, "-d",
+					  strpbrk(database, "=:") != NULL ? copy_conninfo(database, conninfo)
+													  : database);
 	putchar('\n');
 }
 
 static void
 print_restore(const Ctl *ctl, const Copy *copy, const char *database, const char *table)
 {
-	copy_print_command(ctl, "restore");
+	copy_print_command(stdout, ctl, "restore");
 	printf(" %s", copy->name);
-	copy_print_option("-d", database);
-	copy_print_option("-t", table);
+	copy_print_option(stdout, "-d", database);
+	copy_print_option(stdout, "-t", table);
 	putchar('\n');
 }
 
@@ -496,7 +497,7 @@ print_result(Sequel *sequel, Copy *copy, Error *error)
 		print_restore(ctl, copy, database, "");
 	}
 	puts("To remove the copy:");
-	copy_print_command(ctl, "remove");
+	copy_print_command(stdout, ctl, "remove");
 	printf(" %s\n", copy->name);
 	return true;
 }

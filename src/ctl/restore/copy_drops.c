@@ -3,7 +3,7 @@
  * copy_drops.c
  *      patroni_ctl copy drops: lists the recent commits that dropped or truncated something.
  *
- * It reads the archive, so whatever it lists can be recovered.  The WAL has no names: they come
+ * It reads the archive, so whatever it lists can be recovered.  Names that are not in the WAL come
  * from the primary, and those of dropped databases from the newest backup's manifest.
  *-------------------------------------------------------------------------
  */
@@ -20,26 +20,32 @@
 #include "ctl/restore/archive_reader.h"
 #include "ctl/restore/wal_drops.h"
 #include "postgres/data_owner.h"
+#include "postgres/drop_note.h"
 #include "postgres/session.h"
 
 #define RECORD_BYTES_MAX (16 << 20)
 #define PROGRESS_MS		 5000
+#define NAMES_WIDTH		 30 /* bytes after which the next name begins a new line */
 
-/* The columns of a row.  Until name_rows(), the first two have an OID and the locked relations. */
+/*
+ * The columns of a row.  Until name_rows(), the database is an OID, and the tables can be an object
+ * with the locked relations.
+ */
 #define COLUMN_TIME		0
 #define COLUMN_DATABASE 1
 #define COLUMN_TABLES	3
 #define COLUMN_LSN		4
+#define COLUMN_DETAIL	5
 
 static const char *const changes[] = { [DROP_TRUNCATE] = "truncate",
 									   [DROP_REWRITE] = "rewrite",
 									   [DROP_RELATION] = "drop",
 									   [DROP_DATABASE] = "drop database" };
 
-/* The first tables among the relations $1, and whether all of them exist and none is a table. */
+/* The tables among the relations $1, and whether all of them exist and none is a table. */
 static const char tables_sql[] =
-	"SELECT concat(array_to_string(names[:3], ', '), CASE WHEN names[4] IS NOT NULL THEN ', ...' "
-	"END), names IS NULL AND known FROM (SELECT array_agg(c.oid::regclass::text ORDER BY c.oid) "
+	"SELECT names, names IS NULL AND known "
+	"FROM (SELECT string_agg(c.oid::regclass::text, ', ' ORDER BY c.oid) "
 	"FILTER (WHERE relkind IN ('r', 'p', 'm')) AS names, bool_and(c.oid IS NOT NULL) AS known "
 	"FROM json_object_keys($1::json) key LEFT JOIN pg_class c ON c.oid = key::oid) s";
 
@@ -75,12 +81,85 @@ show_progress(void *context, const char *text)
 	return true;
 }
 
+static int
+compare_oids(const void *a, const void *b)
+{
+	unsigned long left = strtoul(*(const char *const *) a, NULL, 10);
+	unsigned long right = strtoul(*(const char *const *) b, NULL, 10);
+
+	return (left > right) - (left < right);
+}
+
+/* A partition is implied if the same has happened to its parent, and an index by its table. */
+static bool
+is_listed(const json_t *notes, const json_t *note, bool wants_indexes)
+{
+	int64_t kind = number_of(note, "kind");
+	int64_t parents_kind = number_of(json_object_get(notes, text_of(note, "parent")), "kind");
+
+	return kind != DROP_NOTE_INCIDENTAL && (kind == DROP_NOTE_INDEX) == wants_indexes &&
+		   parents_kind != DROP_NOTE_DROPPED && parents_kind != kind;
+}
+
+/* A new string with the names of the tables or indexes in Drop.notes, by OID.  NULL: there are none. */
+static json_t *
+noted_names(const json_t *notes, bool wants_indexes)
+{
+	const char **oids = calloc(json_object_size(notes) + 1, sizeof(*oids));
+	json_t *names = NULL;
+	size_t count = 0;
+	char *text = NULL;
+	const char *oid;
+	json_t *note;
+	size_t size;
+	FILE *list;
+
+	json_object_foreach((json_t *) notes, oid, note)
+	{
+		if (oids != NULL && is_listed(notes, note, wants_indexes))
+			oids[count++] = oid;
+	}
+	if (count > 0 && (list = open_memstream(&text, &size)) != NULL)
+	{
+		qsort(oids, count, sizeof(*oids), compare_oids);
+		for (size_t i = 0; i < count; i++)
+			fprintf(list, "%s%s", i > 0 ? ", " : "",
+					text_of(json_object_get(notes, oids[i]), "name"));
+		if (fclose(list) == 0)
+			names = json_string(text);
+	}
+	free(text);
+	free(oids);
+	return names;
+}
+
+/* A new string that tells rows without names apart.  DROP locks the relation that it names first. */
+static json_t *
+detail_of(const Drop *drop)
+{
+	const char *first = json_object_iter_key(json_object_iter((json_t *) drop->locked));
+	const char *unit = drop->n_files == 1 ? "file" : "files";
+	json_t *indexes = noted_names(drop->notes, true);
+	json_t *detail;
+
+	if (drop->kind == DROP_DATABASE)
+		detail = json_string("");
+	else if (indexes != NULL)
+		detail = json_sprintf("%u %s, index %s", drop->n_files, unit, json_string_value(indexes));
+	else if (drop->kind == DROP_RELATION && drop->notes == NULL && first != NULL)
+		detail = json_sprintf("%u %s, OID %s", drop->n_files, unit, first);
+	else
+		detail = json_sprintf("%u %s", drop->n_files, unit);
+	json_decref(indexes);
+	return detail;
+}
+
 /* WalDrops.visit */
 static void
 add_row(void *context, const Drop *drop)
 {
 	Listing *listing = context;
-	bool has_names = drop->kind == DROP_TRUNCATE || drop->kind == DROP_REWRITE;
+	json_t *tables;
 	char time[48];
 	char lsn[24];
 
@@ -88,9 +167,12 @@ add_row(void *context, const Drop *drop)
 		return;
 	when_to_text(&(When){ .wall_us = drop->wall_us }, time);
 	lsn_to_text(drop->before, lsn);
+	tables = drop->kind != DROP_REWRITE ? noted_names(drop->notes, false) : NULL;
+	if (tables == NULL && (drop->kind == DROP_TRUNCATE || drop->kind == DROP_REWRITE))
+		tables = json_incref((json_t *) drop->locked);
 	json_array_append_new(listing->rows,
-						  json_pack("[s, o, s, O?, s]", time, json_sprintf("%u", drop->database),
-									changes[drop->kind], has_names ? drop->locked : NULL, lsn));
+						  json_pack("[s, o, s, o?, s, o]", time, json_sprintf("%u", drop->database),
+									changes[drop->kind], tables, lsn, detail_of(drop)));
 }
 
 /* WalScan.visit */
@@ -250,7 +332,8 @@ name_rows(const Listing *listing)
 			PQfinish(conn);
 			conn = session_open_database(listing->primary, json_string_value(name), NULL);
 		}
-		if (!name_tables(row, has_tables ? conn : NULL))
+		if (!json_is_string(json_array_get(row, COLUMN_TABLES)) &&
+			!name_tables(row, has_tables ? conn : NULL))
 		{
 			json_array_remove(listing->rows, i);
 			continue;
@@ -277,22 +360,67 @@ print_citus_target(const json_t *row)
 	if (!when_parse(json_string_value(json_array_get(row, COLUMN_TIME)), 0, &when))
 		return;
 	when_to_text(&(When){ .wall_us = when.wall_us - 1000000 }, time);
-	copy_print_option("--time", time);
+	copy_print_option(stdout, "--time", time);
+}
+
+/* Break a long list of names into lines.  A comma between double quotes is a part of a name. */
+static void
+wrap_names(json_t *cell)
+{
+	char *text = json_is_string(cell) ? strdup(json_string_value(cell)) : NULL;
+	const char *line = text;
+	bool is_quoted = false;
+
+	for (char *next = text; next != NULL && *next != '\0'; next++)
+	{
+		is_quoted ^= *next == '"';
+		if (!is_quoted && next[0] == ',' && next[1] == ' ' && next - line > NAMES_WIDTH)
+		{
+			next[1] = '\n';
+			line = next + 2;
+		}
+	}
+	json_string_set(cell, text);
+	free(text);
+}
+
+/* Scripts read the LSN as the last column of "tsv", so that format has no detail. */
+static void
+print_rows(const char *format, json_t *rows)
+{
+	json_t *columns =
+		json_pack("[s, s, s, s, s, s]", "Time", "Database", "Change", "Tables", "LSN", "Detail");
+	bool has_detail = strcmp(format, "tsv") != 0;
+
+	if (!has_detail)
+		json_array_remove(columns, COLUMN_DETAIL);
+	for (size_t i = 0; i < json_array_size(rows); i++)
+	{
+		json_t *row = json_array_get(rows, i);
+
+		if (!has_detail)
+			json_array_remove(row, COLUMN_DETAIL);
+		if (strcmp(format, "pretty") == 0)
+		{
+			wrap_names(json_array_get(row, COLUMN_TABLES));
+			wrap_names(json_array_get(row, COLUMN_DETAIL));
+		}
+	}
+	ctl_print_rows(format, NULL, columns, "llllll", rows, "\t");
+	json_decref(columns);
 }
 
 static void
 print_list(const Ctl *ctl, const Listing *listing, const char *database)
 {
 	const char *format = ctl->values[OPTION_FORMAT] != NULL ? ctl->values[OPTION_FORMAT] : "pretty";
-	json_t *columns = json_pack("[s, s, s, s, s]", "Time", "Database", "Change", "Tables", "LSN");
 	const json_t *last = json_array_get(listing->rows, json_array_size(listing->rows) - 1);
 	int64_t first_us =
 		listing->first_us > listing->since_us ? listing->first_us : listing->since_us;
 	char first[48];
 	char end[48];
 
-	ctl_print_rows(format, NULL, columns, "lllll", listing->rows, "\t");
-	json_decref(columns);
+	print_rows(format, listing->rows);
 	if (strcmp(format, "pretty") != 0)
 		return;
 	when_to_text(&(When){ .wall_us = first_us }, first);
@@ -306,13 +434,13 @@ print_list(const Ctl *ctl, const Listing *listing, const char *database)
 			 ? "To open a copy of the state one second before the last row, as clocks differ:"
 			 : "To open a copy of the state just before the last row, or with its LSN before "
 			   "another:");
-	copy_print_command(ctl, "create");
-	copy_print_option("--database", database != NULL ? database : "");
+	copy_print_command(stdout, ctl, "create");
+	copy_print_option(stdout, "--database", database != NULL ? database : "");
 	if (ctl->is_citus)
 		print_citus_target(last);
 	else
-		copy_print_option("--lsn", json_string_value(json_array_get(last, COLUMN_LSN)));
-	copy_print_option("--repository",
+		copy_print_option(stdout, "--lsn", json_string_value(json_array_get(last, COLUMN_LSN)));
+	copy_print_option(stdout, "--repository",
 					  ctl->values[OPTION_REPOSITORY] != NULL ? ctl->values[OPTION_REPOSITORY] : "");
 	putchar('\n');
 }

@@ -15,18 +15,28 @@
 #include "postgres/data_owner.h"
 #include "postgres/session.h"
 
-#define LIST_HINT "Names are not quoted, and their case matters. To list them, connect to the copy."
+#define SCHEMA_BYTES (COPY_NAME_BYTES_MAX + 1)
+#define LIST_HINT	 "The case of names matters. To list them, connect to the copy."
 
-/* The relations named $1, in the schema $2 unless that is empty, and each added to the array $3. */
+/* clang-format off */
+/*
+ * The relations named $1, in the schema $2 unless that is empty, and each added to the array $3.
+ * Quotes can be a part of a name, so a match without removing any wins.  Among those, the name
+ * that we would print wins.
+ */
 static const char table_sql[] =
 	"SELECT $3::text[] || c.oid::regclass::text, c.oid::regclass FROM pg_class c "
 	"JOIN pg_namespace n ON n.oid = relnamespace WHERE relkind IN ('r', 'p', 'v', 'm', 'f', 'S') "
-	"AND nspname !~ '^(pg_|information_schema$)' AND CASE $2::text WHEN '' THEN "
-	"$1::text IN (relname::text, nspname || '.' || relname) ELSE nspname = $2 AND relname = $1 END";
+	"AND nspname !~ '^(pg_|information_schema$)' AND $2::text IN ('', nspname::text) AND EXISTS ("
+	"SELECT FROM unnest(" TRANSFER_SPELLINGS("nspname") ") s, unnest(" TRANSFER_SPELLINGS("relname")
+	") t WHERE $1::text IN (t, s || '.' || t)) "
+	"ORDER BY (relname = $1 OR $2 = '' AND nspname || '.' || relname = $1) DESC, "
+	"c.oid::regclass::text = $1 DESC FETCH FIRST ROW WITH TIES";
 
-static const char no_schema_sql[] =
-	"SELECT format('the copy has no schema \"%s\"', $1::text), '" LIST_HINT "' "
-	"WHERE NOT EXISTS (SELECT FROM pg_namespace WHERE nspname = $1)";
+static const char schema_sql[] =
+	"SELECT nspname FROM pg_namespace WHERE $1::text = ANY (" TRANSFER_SPELLINGS("nspname") ") "
+	"ORDER BY nspname = $1 DESC";
+/* clang-format on */
 
 static const char *
 option(const Ctl *ctl, OptionId id)
@@ -34,16 +44,34 @@ option(const Ctl *ctl, OptionId id)
 	return ctl->values[id] != NULL ? ctl->values[id] : "";
 }
 
+/* Write the name of the schema that --schema means, if it is given. */
+static bool
+find_schema(const Transfer *transfer, char schema[SCHEMA_BYTES], Error *error)
+{
+	const char *given = option(transfer->ctl, OPTION_SCHEMA);
+	PGresult *found = transfer_query(transfer->from, schema_sql, TRANSFER_PARAMETERS(given), error);
+	bool ok = found != NULL;
+
+	if (PQntuples(found) > 0)
+		snprintf(schema, SCHEMA_BYTES, "%s", PQgetvalue(found, 0, 0));
+	else if (ok && given[0] != '\0')
+	{
+		ok = error_set(error, "the copy has no schema \"%s\"", given);
+		error_hint(error, LIST_HINT);
+	}
+	PQclear(found);
+	return ok;
+}
+
 /* Set transfer->tables, which is valid until the caller frees *found. */
 static bool
-find_tables(const Ctl *ctl, Transfer *transfer, PGresult **found, Error *error)
+find_tables(const Ctl *ctl, const char *schema, Transfer *transfer, PGresult **found, Error *error)
 {
 	for (int i = 0; i < ctl->n_pairs; i++)
 	{
-		PGresult *next = transfer_query(
-			transfer->from, table_sql,
-			TRANSFER_PARAMETERS(ctl->pairs[i], option(ctl, OPTION_SCHEMA), transfer->tables),
-			error);
+		PGresult *next =
+			transfer_query(transfer->from, table_sql,
+						   TRANSFER_PARAMETERS(ctl->pairs[i], schema, transfer->tables), error);
 
 		PQclear(*found);
 		if ((*found = next) == NULL)
@@ -63,9 +91,7 @@ find_tables(const Ctl *ctl, Transfer *transfer, PGresult **found, Error *error)
 		}
 		transfer->tables = PQgetvalue(next, 0, 0);
 	}
-	return transfer->schema[0] == '\0' ||
-		   transfer_refuse_if(transfer->from, no_schema_sql, TRANSFER_PARAMETERS(transfer->schema),
-							  error);
+	return true;
 }
 
 /* pg_dump reads no newer server, and writes for none that is older than itself. */
@@ -92,42 +118,38 @@ choose_programs(const Transfer *transfer, pid_t postmaster, Settings *programs)
 	memcpy(programs->bin_dir, path, sizeof(path));
 }
 
-static bool
-transfer_wanted(const Ctl *ctl, const Transfer *transfer, Error *error)
+static TransferMode
+mode_of(const Ctl *ctl)
 {
-	bool is_table = ctl->n_pairs > 0;
-	bool is_renamed = transfer->new_name[0] != '\0';
-	bool is_rows = is_table && (is_renamed || ctl->flags[OPTION_DATA_ONLY]);
-	bool is_database = !is_table && transfer->schema[0] == '\0';
+	if (ctl->flags[OPTION_LARGE_OBJECTS])
+		return TRANSFER_LARGE_OBJECTS;
+	if (ctl->flags[OPTION_DATA_ONLY])
+		return TRANSFER_ROWS;
+	if (ctl->n_pairs > 0)
+		return ctl->values[OPTION_NEW_NAME] != NULL ? TRANSFER_NEW_TABLE : TRANSFER_OBJECTS;
+	return ctl->values[OPTION_SCHEMA] != NULL ? TRANSFER_OBJECTS : TRANSFER_DATABASE;
+}
 
+static bool
+transfer_wanted(const Transfer *transfer, Error *error)
+{
 	/* a failover must not undo what is reported as restored */
 	if (!transfer_run(transfer->to, "SET synchronous_commit = on; SET client_min_messages = error",
 					  error) ||
-		!(is_rows		? transfer_rows(transfer, error)
-		  : is_database ? transfer_database(transfer, error)
-						: transfer_objects(transfer, error)))
+		!transfer_restrict_code(transfer, error))
 		return false;
-	if (is_table && is_renamed)
-		printf("Success: the rows are in the new table \"%s\", which has no indexes, constraints "
-			   "or grants\n",
-			   transfer->new_name);
-	else if (is_table)
-		printf("Success: the %s restored\n", is_rows			? "rows are"
-											 : ctl->n_pairs > 1 ? "tables are"
-																: "table is");
-	else
-		printf("Success: %s \"%s\" is restored\n", is_database ? "database" : "schema",
-			   is_renamed	 ? transfer->new_name
-			   : is_database ? transfer->database
-							 : transfer->schema);
-	fflush(stdout);
-	if (transfer->groups != NULL && !is_renamed)
+	/* no event trigger fires for the temporary changes that the comparison makes in the copy */
+	if (!transfer_run(transfer->from, "SET session_replication_role = replica", error))
+		return false;
+	if (transfer->mode == TRANSFER_LARGE_OBJECTS)
+		return transfer_large_objects(transfer, error);
+	if (!(transfer->mode == TRANSFER_DATABASE  ? transfer_database(transfer, error)
+		  : transfer->mode == TRANSFER_OBJECTS ? transfer_objects(transfer, error)
+											   : transfer_rows(transfer, error)))
+		return false;
+	if (transfer->groups != NULL && transfer->new_name[0] == '\0')
 		transfer_citus_sequences(transfer);
-	transfer_report_empty(transfer);
-	if (!is_rows && !is_database && !is_renamed)
-		transfer_report_missing(transfer);
-	printf("Run ANALYZE on what was restored. To remove the copy: patroni_ctl copy remove %s\n",
-		   transfer->copy->name);
+	transfer_report(transfer);
 	return true;
 }
 
@@ -168,16 +190,20 @@ restore_from(const Ctl *ctl, const Settings *settings, const Copy *copy, PGconn 
 {
 	const ScratchServer server = { .pid = copy_postmaster(copy) };
 	Settings programs = *settings;
-	Transfer transfer = { .copy = copy,
+	char schema[SCHEMA_BYTES] = "";
+	Transfer transfer = { .ctl = ctl,
+						  .mode = mode_of(ctl),
+						  .copy = copy,
 						  .programs = &programs,
 						  .database = ctl->values[OPTION_DATABASE] != NULL
 										  ? ctl->values[OPTION_DATABASE]
 										  : text_of(copy->note, "database"),
-						  .schema = ctl->n_pairs == 0 ? option(ctl, OPTION_SCHEMA) : "",
+						  .schema = ctl->n_pairs == 0 ? schema : "",
 						  .tables = "{}",
 						  .new_name = option(ctl, OPTION_NEW_NAME),
-						  .is_forced = ctl->flags[OPTION_FORCE] };
-	bool is_part = ctl->n_pairs > 0 || transfer.schema[0] != '\0';
+						  .is_forced = ctl->flags[OPTION_FORCE],
+						  .trusts_owners = ctl->flags[OPTION_TRUST_OWNERS] };
+	bool is_part = transfer.mode != TRANSFER_DATABASE;
 	CopyGroups groups = { 0 };
 	PGresult *found = NULL;
 	bool ok;
@@ -192,12 +218,13 @@ restore_from(const Ctl *ctl, const Settings *settings, const Copy *copy, PGconn 
 	ok = (transfer.from = scratch_connect(&server, settings, transfer.database, "UTF8", error)) !=
 			 NULL &&
 		 (!ctl->is_citus || open_groups(&transfer, settings, is_part, &groups, error)) &&
-		 find_tables(ctl, &transfer, &found, error) &&
+		 find_schema(&transfer, schema, error) &&
+		 find_tables(ctl, schema, &transfer, &found, error) &&
 		 (transfer.to =
 			  is_part ? session_open_database(primary, transfer.database, error) : primary) != NULL;
 	if (ok)
 		choose_programs(&transfer, server.pid, &programs);
-	ok = ok && transfer_wanted(ctl, &transfer, error);
+	ok = ok && transfer_wanted(&transfer, error);
 	PQclear(found);
 	copy_groups_close(&groups);
 	PQfinish(transfer.from);
@@ -242,7 +269,8 @@ copy_restore(Ctl *ctl, const char *name)
 	error_clear(&error);
 	primary = copy_connect_primary(&settings, &cluster->groups[0], &error);
 	ok = primary != NULL && restore_as_owner(ctl, &settings, name, primary, &error);
-	if (!ok && strcmp(error.detail, TRANSFER_UNKNOWN) != 0)
+	if (!ok && strcmp(error.detail, TRANSFER_UNKNOWN) != 0 &&
+		strcmp(error.detail, TRANSFER_PARTIAL) != 0)
 	{
 		const Error cause = error;
 

@@ -19,9 +19,14 @@
 #include <unistd.h>
 
 #include "cluster/text.h"
+#include "postgres/trust.h"
 
 /* The text of a value of type money depends on it. */
 #define SETTINGS "-c lc_monetary=C"
+
+/* For the sessions of the programs on the primary. */
+#define LOAD_SETTINGS(transfer, more) \
+	((transfer)->trusts_owners ? SETTINGS " -c " TRUST_SETTING "=off " more : SETTINGS " " more)
 
 #define DATABASE_OPTION_MAX (COPY_CONNINFO_MAX + 16)
 #define PSQL_SCRIPT_ERROR	3 /* its exit code; the transaction was rolled back */
@@ -65,6 +70,11 @@ static const char frame_sql[] =
 	"FROM concat('patroni_restore_', pg_backend_pid()) aside "
 	"LEFT JOIN pg_namespace n ON nspname = $1::text";
 
+/* pg_dump writes the privileges of this schema as changes to those that initdb gives it. */
+static const char public_usage_sql[] =
+	"SELECT FROM pg_namespace WHERE nspname = 'public' AND nspname = $1::text AND "
+	"has_schema_privilege('public', oid, 'USAGE')";
+
 static const char single_partition_sql[] = TRANSFER_TREE
 	"SELECT FROM pg_inherits JOIN pg_class c ON c.oid = inhrelid WHERE relkind IN ('r', 'p') AND "
 	"relispartition AND (c.oid IN (TABLE tree) AND inhparent NOT IN (TABLE tree) OR "
@@ -93,8 +103,9 @@ create_file(const Transfer *transfer, char path[PATH_MAX], Error *error)
 	return fd;
 }
 
+/* "option" may be NULL. */
 static bool
-run_dump(const Transfer *transfer, int fd, Error *error)
+run_dump(const Transfer *transfer, const char *option, int fd, Error *error)
 {
 	char path[PATH_MAX];
 	char database[DATABASE_OPTION_MAX];
@@ -126,7 +137,7 @@ run_dump(const Transfer *transfer, int fd, Error *error)
 		PQclear(selection);
 		return false;
 	}
-	words = calloc(n_first + (size_t) (PQntuples(selection) + PQntuples(exclusions)) + 1,
+	words = calloc(n_first + (size_t) (PQntuples(selection) + PQntuples(exclusions)) + 2,
 				   sizeof(*words));
 	if (words == NULL)
 		ok = error_set(error, "out of memory");
@@ -137,6 +148,7 @@ run_dump(const Transfer *transfer, int fd, Error *error)
 			words[count++] = PQgetvalue(selection, i, 0);
 		for (int i = 0; i < PQntuples(exclusions); i++)
 			words[count++] = PQgetvalue(exclusions, i, 0);
+		words[count] = option;
 		ok = program_run(&(Program){ .words = words,
 									 .output_fd = fd,
 									 .directory = "/",
@@ -165,7 +177,7 @@ transfer_dump(const Transfer *transfer, Error *error)
 		return -1;
 	(void) unlink(path);
 	printf("Dumping from copy \"%s\".\n", transfer->copy->name);
-	if (run_dump(transfer, fd, error))
+	if (run_dump(transfer, NULL, fd, error))
 	{
 		printf("Loading %.1f MB of compressed data%s into the primary.\n",
 			   (double) lseek(fd, 0, SEEK_END) / (1 << 20),
@@ -176,7 +188,26 @@ transfer_dump(const Transfer *transfer, Error *error)
 	return -1;
 }
 
-/* "second" may be NULL. */
+/* Likewise for all definitions in the database, without messages. */
+int
+transfer_dump_definitions(const Transfer *transfer, Error *error)
+{
+	Transfer whole = *transfer;
+	char path[PATH_MAX];
+	int fd = create_file(transfer, path, error);
+
+	if (fd < 0)
+		return -1;
+	(void) unlink(path);
+	whole.tables = "{}";
+	whole.schema = "";
+	if (run_dump(&whole, "--schema-only", fd, error))
+		return fd;
+	close(fd);
+	return -1;
+}
+
+/* "second" may be NULL.  A database's event triggers are created before its views are refreshed. */
 static bool
 run_restore(const Transfer *transfer, int dump_fd, int output_fd, const char *first,
 			const char *second, Error *error)
@@ -185,16 +216,17 @@ run_restore(const Transfer *transfer, int dump_fd, int output_fd, const char *fi
 
 	if (lseek(dump_fd, 0, SEEK_SET) != 0)
 		return error_set(error, "could not read the dump: %s", strerror(errno));
-	return program_run(&(Program){ .words = PROGRAM_WORDS(
-									   program_path(transfer->programs, "pg_restore", path),
-									   "--no-password", "--exit-on-error", first, second),
-								   .input_fd = dump_fd,
-								   .output_fd = output_fd,
-								   .directory = "/",
-								   .death_signal = SIGTERM,
-								   .session = transfer->to,
-								   .settings = SETTINGS },
-					   error) == 0;
+	return program_run(
+			   &(Program){
+				   .words = PROGRAM_WORDS(program_path(transfer->programs, "pg_restore", path),
+										  "--no-password", "--exit-on-error", first, second),
+				   .input_fd = dump_fd,
+				   .output_fd = output_fd,
+				   .directory = "/",
+				   .death_signal = SIGTERM,
+				   .session = transfer->to,
+				   .settings = LOAD_SETTINGS(transfer, "-c session_replication_role=replica") },
+			   error) == 0;
 }
 
 /* The pass in which an entry of "pg_restore --list" is loaded.  "entry" follows its number. */
@@ -205,6 +237,28 @@ typedef enum Pass
 	PASS_NEVER,
 } Pass;
 typedef Pass (*ChoosePass)(const char *entry);
+
+/* Which entries of a dump to load. */
+typedef struct Selection
+{
+	const char *filter;	 /* an option of pg_restore, or NULL */
+	ChoosePass choose;	 /* NULL = all, in their order */
+	bool wants_schemas;	 /* only those of is_about_schemas(), instead of only the others */
+	const char *address; /* if set, only this CATALOG_ADDRESS counts */
+} Selection;
+
+/*
+ * pg_restore grants privileges last.  But the functions that are called during the load do not run
+ * as a superuser, and need the use of their schemas.  Some schemas are created by an extension.
+ */
+static bool
+is_about_schemas(const char *entry)
+{
+	const char *type = entry + strspn(entry, "; 0123456789");
+
+	return text_after(type, "SCHEMA - ") != NULL || text_after(type, "EXTENSION - ") != NULL ||
+		   text_after(type, "ACL - SCHEMA ") != NULL;
+}
 
 /*
  * A partition gets the indexes of an existing parent when it is attached, and then could not get
@@ -261,12 +315,31 @@ without_cron(const char *entry)
 			   : PASS_FIRST;
 }
 
+/* The comment and the privileges of an object follow it, and have no address of their own. */
+static Pass
+pass_of(const Selection *selection, const char *entry, Pass previous)
+{
+	const char *rest;
+
+	if (selection->address == NULL)
+		return is_about_schemas(entry) != selection->wants_schemas ? PASS_NEVER
+			   : selection->choose != NULL						   ? selection->choose(entry)
+																   : PASS_FIRST;
+	if (text_after(entry, "; 0 0 COMMENT ") != NULL || text_after(entry, "; 0 0 ACL ") != NULL ||
+		text_after(entry, "; 0 0 SECURITY LABEL ") != NULL)
+		return previous;
+	rest = text_after(entry + strspn(entry, "; "), selection->address);
+	return rest != NULL && *rest == ' ' ? PASS_FIRST : PASS_NEVER;
+}
+
 static bool
-rewrite_list(const char *path, ChoosePass choose, Error *error)
+rewrite_list(const char *path, const Selection *selection, Error *error)
 {
 	char *list = file_read(path, (size_t) 1 << 30, NULL);
 	FILE *file = list != NULL ? fopen(path, "we") : NULL;
 	size_t length = list != NULL ? strlen(list) : 0;
+	Pass chosen = PASS_NEVER;
+	bool is_empty = true;
 	bool ok = file != NULL;
 
 	for (size_t i = 0; i < length; i++)
@@ -274,17 +347,23 @@ rewrite_list(const char *path, ChoosePass choose, Error *error)
 			list[i] = '\0';
 	for (Pass pass = PASS_FIRST; file != NULL && pass < PASS_NEVER; pass++)
 		for (const char *line = list; line < list + length; line += strlen(line) + 1)
-			if (choose(line + strspn(line, "0123456789")) == pass)
+		{
+			chosen = pass_of(selection, line + strspn(line, "0123456789"), chosen);
+			is_empty &= chosen == PASS_NEVER;
+			if (chosen == pass)
 				ok &= fprintf(file, "%s\n", line) > 0;
+		}
 	free(list);
-	return (file != NULL && fclose(file) == 0 && ok) ||
-		   error_set(error, "could not write file \"%s\": %s", path, strerror(errno));
+	if (file == NULL || fclose(file) != 0 || !ok)
+		return error_set(error, "could not write file \"%s\": %s", path, strerror(errno));
+	return !is_empty || selection->address == NULL ||
+		   error_set(error, "pg_dump has no separate entry for this object");
 }
 
-/* Like run_restore(), with the entries that "choose" and the option "filter", or NULL, leave. */
+/* Like run_restore(), with some of the entries. */
 static bool
 run_with_list(const Transfer *transfer, int dump_fd, int output_fd, const char *target,
-			  const char *filter, ChoosePass choose, Error *error)
+			  Selection selection, Error *error)
 {
 	char path[PATH_MAX];
 	char option[PATH_MAX + 16];
@@ -294,11 +373,32 @@ run_with_list(const Transfer *transfer, int dump_fd, int output_fd, const char *
 	if (fd < 0)
 		return false;
 	snprintf(option, sizeof(option), "--use-list=%s", path);
-	ok = run_restore(transfer, dump_fd, fd, "--list", filter, error) &&
-		 rewrite_list(path, choose, error) &&
+	ok = run_restore(transfer, dump_fd, fd, "--list", selection.filter, error) &&
+		 rewrite_list(path, &selection, error) &&
 		 run_restore(transfer, dump_fd, output_fd, target, option, error);
 	close(fd);
 	(void) unlink(path);
+	return ok;
+}
+
+/*
+ * Write a script for psql that creates the object with this CATALOG_ADDRESS, from the result of
+ * transfer_dump_definitions().  The file, "path", is removed with the copy.  False: see "error".
+ */
+bool
+transfer_write_definition(const Transfer *transfer, int dump_fd, const char *address,
+						  char path[PATH_MAX], Error *error)
+{
+	bool ok;
+	int fd;
+
+	snprintf(path, PATH_MAX, "%s/create-%s.sql", transfer->copy->files, strchr(address, ' ') + 1);
+	if ((fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600)) < 0)
+		return error_set(error, "could not create file \"%s\": %s", path, strerror(errno));
+	ok = (dprintf(fd, "SET " TRUST_SETTING " = on;\n") > 0 ||
+		  error_set(error, "could not write file \"%s\": %s", path, strerror(errno))) &&
+		 run_with_list(transfer, dump_fd, fd, "--file=-", (Selection){ .address = address }, error);
+	close(fd);
 	return ok;
 }
 
@@ -323,12 +423,14 @@ transfer_load_database(const Transfer *transfer, int dump_fd, const char *databa
 	char option[DATABASE_OPTION_MAX];
 	int count =
 		count_rows(transfer, "SELECT FROM pg_extension WHERE extname = 'pg_cron'", NULL, error);
+	const Selection rest = { .filter = count > 0 ? "--exclude-schema=cron" : NULL,
+							 .choose = count > 0 ? without_cron : NULL };
+	Selection schemas = rest;
 
+	schemas.wants_schemas = true;
 	(void) database_option(database, option);
-	if (count <= 0)
-		return count == 0 && run_restore(transfer, dump_fd, 0, option, NULL, error);
-	return run_with_list(transfer, dump_fd, 0, option, "--exclude-schema=cron", without_cron,
-						 error);
+	return count >= 0 && run_with_list(transfer, dump_fd, 0, option, schemas, error) &&
+		   run_with_list(transfer, dump_fd, 0, option, rest, error);
 }
 
 static bool
@@ -345,12 +447,26 @@ write_citus_script(const Transfer *transfer, int dump_fd, int output_fd, ChooseP
 			close(fd);
 		return error_set(error, "could not write to psql: %s", strerror(errno));
 	}
-	ok = dprintf(output_fd, TRANSFER_CITUS_SETTINGS "\n") > 0 &&
-		 run_with_list(transfer, dump_fd, output_fd, "--file=-", NULL, first, error) &&
+	ok = run_with_list(transfer, dump_fd, output_fd, "--file=-", (Selection){ .choose = first },
+					   error) &&
 		 transfer_citus_script(transfer, script, error);
 	if (fclose(script) != 0 && ok)
 		ok = error_set(error, "could not write to psql: %s", strerror(errno));
-	return ok && run_with_list(transfer, dump_fd, output_fd, "--file=-", NULL, after_shards, error);
+	return ok && run_with_list(transfer, dump_fd, output_fd, "--file=-",
+							   (Selection){ .choose = after_shards }, error);
+}
+
+/* Write the creation of the schema with its privileges. */
+static bool
+write_schema(const Transfer *transfer, int dump_fd, int output_fd, Error *error)
+{
+	int count =
+		count_rows(transfer, public_usage_sql, TRANSFER_PARAMETERS(transfer->schema), error);
+
+	return count >= 0 &&
+		   run_with_list(transfer, dump_fd, output_fd, "--file=-",
+						 (Selection){ .wants_schemas = true }, error) &&
+		   (count == 0 || dprintf(output_fd, "GRANT USAGE ON SCHEMA public TO PUBLIC;\n") > 0);
 }
 
 /* Write the dump as SQL. */
@@ -360,17 +476,19 @@ write_script(const Transfer *transfer, int dump_fd, int output_fd, Error *error)
 	int count = count_rows(transfer, single_partition_sql,
 						   TRANSFER_PARAMETERS(transfer->tables, transfer->schema), error);
 
-	if (count >= 0 && transfer->groups != NULL)
+	if (count < 0 ||
+		(transfer->schema[0] != '\0' && !write_schema(transfer, dump_fd, output_fd, error)))
+		return false;
+	if (transfer->groups != NULL)
 		return write_citus_script(transfer, dump_fd, output_fd,
 								  count > 0 ? before_shards_attach_last : before_shards, error);
-	if (count <= 0)
-		return count == 0 && run_restore(transfer, dump_fd, output_fd, "--file=-", NULL, error);
-	return run_with_list(transfer, dump_fd, output_fd, "--file=-", NULL, attach_last, error);
+	return run_with_list(transfer, dump_fd, output_fd, "--file=-",
+						 (Selection){ .choose = count > 0 ? attach_last : NULL }, error);
 }
 
-/* "frame" is the result of frame_sql, "privileges" that of transfer_default_privileges(). */
+/* "frame" is the result of frame_sql, "suspended" that of transfer_suspensions(). */
 static bool
-load(const Transfer *transfer, int dump_fd, const PGresult *frame, const PGresult *privileges,
+load(const Transfer *transfer, int dump_fd, const PGresult *frame, const PGresult *suspended,
 	 Error *error)
 {
 	char path[PATH_MAX];
@@ -391,16 +509,18 @@ load(const Transfer *transfer, int dump_fd, const PGresult *frame, const PGresul
 					.directory = "/",
 					.death_signal = SIGTERM,
 					.session = transfer->to,
-					.settings = SETTINGS " -c client_min_messages=warning" },
+					.settings = LOAD_SETTINGS(transfer, "-c client_min_messages=warning") },
 		error);
 	close(ends[0]);
 	(void) signal(SIGPIPE, SIG_IGN);
 	is_sent = psql > 0 &&
-			  dprintf(ends[1], "SET client_encoding = UTF8;\nBEGIN;\n%s%s\n",
-					  PQgetvalue(privileges, 0, 0), PQgetvalue(frame, 0, 0)) > 0 &&
+			  dprintf(ends[1], "SET client_encoding = UTF8;%s\nBEGIN;\n%s\n%s%s\n",
+					  transfer->groups != NULL ? TRANSFER_CITUS_SETTINGS : "",
+					  transfer_restrict_workers(transfer), PQgetvalue(suspended, 0, 0),
+					  PQgetvalue(frame, 0, 0)) > 0 &&
 			  write_script(transfer, dump_fd, ends[1], error) &&
 			  dprintf(ends[1], "SET client_encoding = UTF8;\n%s%s\nCOMMIT;\n",
-					  PQgetvalue(frame, 0, 1), PQgetvalue(privileges, 0, 1)) > 0;
+					  PQgetvalue(frame, 0, 1), PQgetvalue(suspended, 0, 1)) > 0;
 	close(ends[1]);
 	code = program_wait(psql);
 	if (psql > 0 && code != 0)
@@ -415,7 +535,7 @@ bool
 transfer_objects(const Transfer *transfer, Error *error)
 {
 	PGresult *frame = NULL;
-	PGresult *privileges = NULL;
+	PGresult *suspended = NULL;
 	int fd = -1;
 	bool ok =
 		transfer_refuse_if(
@@ -425,10 +545,10 @@ transfer_objects(const Transfer *transfer, Error *error)
 		(frame = transfer_query(transfer->to, frame_sql,
 								TRANSFER_PARAMETERS(transfer->schema, transfer->new_name),
 								error)) != NULL &&
-		(privileges = transfer_default_privileges(transfer, error)) != NULL &&
-		load(transfer, fd, frame, privileges, error);
+		(suspended = transfer_suspensions(transfer, error)) != NULL &&
+		load(transfer, fd, frame, suspended, error);
 
-	PQclear(privileges);
+	PQclear(suspended);
 	PQclear(frame);
 	if (fd >= 0)
 		close(fd);

@@ -1,35 +1,26 @@
 /*-------------------------------------------------------------------------
  *
  * transfer_report.c
- *      Says what "patroni_ctl copy restore" has not brought back.
+ *      Compares the result of "patroni_ctl copy restore" with the copy, and prints the outcome.
  *
- * Both servers are asked what depends on the restored objects, so the answer does not rest on what
- * a version of pg_dump includes.  Source: "pg_depend" in PostgreSQL's manual.
+ * The restore is committed by then, so neither a difference nor an error here fails the command.
  *-------------------------------------------------------------------------
  */
 #include "ctl/restore/transfer.h"
 
-/*
- * What DROP CASCADE of the tables $1 or the schema $2 would remove, except for parts of other
- * objects and what matches $3, and for a foreign key its statement.  A view depends on a table
- * through its rule.
- */
-static const char dependents_sql[] =
-	"WITH RECURSIVE found(class, object, part) AS ("
-	"SELECT 'pg_class'::regclass::oid, to_regclass(unnest($1::text[]))::oid, 0 "
-	"UNION SELECT tableoid, oid, 0 FROM pg_namespace WHERE nspname = $2::text "
-	"UNION SELECT CASE WHEN r.oid IS NULL THEN classid ELSE 'pg_class'::regclass END, "
-	"coalesce(ev_class, objid), objsubid FROM found "
-	"JOIN pg_depend ON refclassid = class AND refobjid = object AND part = 0 LEFT JOIN pg_rewrite "
-	"r "
-	"ON classid = 'pg_rewrite'::regclass AND r.oid = objid AND rulename = '_RETURN') "
-	"SELECT type || ' ' || identity, (SELECT format('ALTER TABLE %s ADD CONSTRAINT %I %s;', "
-	"conrelid::regclass, conname, pg_get_constraintdef(oid)) FROM pg_constraint "
-	"WHERE tableoid = class AND oid = object AND contype = 'f') "
-	"FROM found, pg_identify_object(class, object, part) "
-	"WHERE schema IS DISTINCT FROM 'pg_toast' AND identity IS NOT NULL AND NOT EXISTS (SELECT FROM "
-	"pg_depend WHERE classid = class AND objid = object AND objsubid = part AND "
-	"deptype IN ('i', 'P', 'e')) AND ($3::text = '' OR identity !~ $3) ORDER BY 1";
+#include <errno.h>
+#include <stdarg.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "postgres/session.h"
+#include "postgres/trust.h"
+
+/* Definitions must be printed alike.  The planner overestimates the queries on the catalogs. */
+#define COMPARISON_SETTINGS \
+	TRANSFER_FORMATS "; SET timezone = 'UTC'; SET bytea_output = hex; SET jit = off; " \
+					 "SET standard_conforming_strings = on; SET quote_all_identifiers = off; SET " \
+					 "lock_timeout = '1min'"
 
 static const char empty_sql[] = TRANSFER_TREE
 	"SELECT format('the rows of %s are not restored: an unlogged table is empty in a backup', "
@@ -42,52 +33,149 @@ static const char empty_sql[] = TRANSFER_TREE
 	"pg_cron, and repeat this command with --table cron.job --data-only' FROM pg_extension "
 	"WHERE extname = 'pg_cron' AND $1 = '{}' AND $2 = ''";
 
-/* Warn of unlogged tables, and of the subscriptions and jobs of a whole database. */
-void
-transfer_report_empty(const Transfer *transfer)
-{
-	Error error;
-	PGresult *result = transfer_query(
-		transfer->from, empty_sql, TRANSFER_PARAMETERS(transfer->tables, transfer->schema), &error);
+static const char event_triggers_sql[] = "SELECT format('event trigger %I has not fired for this "
+										 "restore', evtname) " TRANSFER_EVENT_TRIGGERS;
 
-	if (result == NULL)
-		ctl_warn("could not look for unlogged tables: %s", error.message);
-	for (int i = 0; i < PQntuples(result); i++)
-		ctl_warn("%s", PQgetvalue(result, i, 0));
-	PQclear(result);
+/* Add a line that names a difference.  Its remedies follow. */
+void
+report_difference(Report *report, const char *format, ...)
+{
+	va_list arguments;
+
+	report->count++;
+	fputs("  ", report->text);
+	va_start(arguments, format);
+	vfprintf(report->text, format, arguments);
+	va_end(arguments);
+	fputc('\n', report->text);
 }
 
-/* Print the objects that depend on the tables or the schema in the copy, but not on the primary. */
+/* Add a statement, unless it is NULL.  Its further lines may be in a literal, so they stay as they are. */
 void
-transfer_report_missing(const Transfer *transfer)
+report_statement(Report *report, const char *sql)
+{
+	if (sql != NULL)
+		fprintf(report->text, REPORT_INDENT "%s\n", sql);
+}
+
+/* Add an SQL comment of one line. */
+void
+report_remark(Report *report, const char *label, const char *value)
+{
+	fprintf(report->text, REPORT_INDENT "-- %s", label);
+	for (; *value != '\0'; value++)
+		fputc(*value == '\n' || *value == '\r' ? ' ' : *value, report->text);
+	fputc('\n', report->text);
+}
+
+/* Begin a "copy restore" for the same copy and database.  The caller ends the line. */
+void
+report_begin_command(Report *report, const Transfer *transfer)
+{
+	fputs("  ", report->text);
+	copy_print_command(report->text, transfer->ctl, "restore");
+	fprintf(report->text, " %s", transfer->copy->name);
+	copy_print_option(report->text, "--database", transfer->database);
+}
+
+/* Print each row as a warning.  Returns their number, or 1 if the query fails. */
+static int
+warn_of(PGconn *conn, const char *sql, const char *const *parameters)
 {
 	Error error;
-	PGresult *internals =
-		transfer->groups != NULL ? transfer_citus_internals(transfer, &error) : NULL;
-	const char *const *parameters = TRANSFER_PARAMETERS(
-		transfer->tables, transfer->schema, internals != NULL ? PQgetvalue(internals, 0, 0) : "");
-	PGresult *before = transfer_query(transfer->from, dependents_sql, parameters, &error);
-	PGresult *now =
-		before != NULL ? transfer_query(transfer->to, dependents_sql, parameters, &error) : NULL;
-	json_t *present = json_pack("{}");
-	int n_missing = 0;
+	PGresult *result = transfer_query(conn, sql, parameters, &error);
+	int count = result != NULL ? PQntuples(result) : 1;
 
-	if (now == NULL)
-		ctl_warn("could not check which dependent objects are missing: %s", error.message);
-	for (int i = 0; i < PQntuples(now); i++)
-		json_object_set_new_nocheck(present, PQgetvalue(now, i, 0), json_true());
-	for (int i = 0; now != NULL && i < PQntuples(before); i++)
-	{
-		if (json_object_get(present, PQgetvalue(before, i, 0)) != NULL)
-			continue;
-		if (n_missing++ == 0)
-			puts("NOT restored, although the copy has them (--table also takes a view):");
-		printf("  %s\n", PQgetvalue(before, i, 0));
-		if (!PQgetisnull(before, i, 1))
-			printf("      %s\n", PQgetvalue(before, i, 1));
-	}
-	json_decref(present);
-	PQclear(now);
-	PQclear(before);
-	PQclear(internals);
+	for (int i = 0; i < count; i++)
+		ctl_warn("%s", result != NULL ? PQgetvalue(result, i, 0) : error.message);
+	PQclear(result);
+	return count;
+}
+
+/* A new table has no counterpart, and no table refers to those of a renamed schema. */
+static bool
+compare(const Transfer *restored, Report *report, Error *error)
+{
+	Transfer transfer = *restored;
+	bool is_database = transfer.mode == TRANSFER_DATABASE;
+	bool is_renamed = transfer.new_name[0] != '\0';
+	bool ok;
+
+	if (is_database)
+		transfer.to = session_open_database(
+			restored->to, is_renamed ? transfer.new_name : transfer.database, error);
+	ok = transfer.to != NULL && transfer_run(transfer.to, COMPARISON_SETTINGS, error) &&
+		 transfer_run(transfer.from, COMPARISON_SETTINGS, error) &&
+		 (transfer.mode == TRANSFER_NEW_TABLE ||
+		  transfer_compare_objects(&transfer, report, error)) &&
+		 ((is_renamed && !is_database) || transfer_compare_rows(&transfer, report, error)) &&
+		 transfer_compare_large_objects(&transfer, report, error);
+	if (is_database)
+		PQfinish(transfer.to);
+	return ok;
+}
+
+static void
+print_success(const Transfer *transfer, int n_differences)
+{
+	bool is_database = transfer->mode == TRANSFER_DATABASE;
+
+	if (transfer->mode == TRANSFER_NEW_TABLE)
+		printf("Success: the rows are in the new table \"%s\", which has no indexes, constraints "
+			   "or grants",
+			   transfer->new_name);
+	else if (transfer->ctl->n_pairs > 0)
+		printf("Success: the %s restored", transfer->mode == TRANSFER_ROWS ? "rows are"
+										   : transfer->ctl->n_pairs > 1	   ? "tables are"
+																		   : "table is");
+	else
+		printf("Success: %s \"%s\" is restored", is_database ? "database" : "schema",
+			   transfer->new_name[0] != '\0' ? transfer->new_name
+			   : is_database				 ? transfer->database
+											 : transfer->schema);
+	if (n_differences > 0)
+		printf(", but %d %s", n_differences,
+			   n_differences == 1 ? "difference from the copy remains"
+								  : "differences from the copy remain");
+	putchar('\n');
+	fflush(stdout);
+}
+
+/* Call this after the commit.  Blocks. */
+void
+transfer_report(const Transfer *transfer)
+{
+	char *text = NULL;
+	size_t size;
+	Report report = { .text = open_memstream(&text, &size) };
+	Error error;
+	bool is_compared;
+	int n_omitted;
+
+	puts("The load is committed. Comparing the result with the copy.");
+	fflush(stdout);
+	is_compared = report.text != NULL && compare(transfer, &report, &error);
+	if (report.text == NULL || fclose(report.text) != 0)
+		is_compared = error_set(&error, "%s", strerror(errno));
+	print_success(transfer, report.count);
+	n_omitted =
+		warn_of(transfer->from, empty_sql, TRANSFER_PARAMETERS(transfer->tables, transfer->schema));
+	if (transfer->mode == TRANSFER_OBJECTS || transfer->mode == TRANSFER_NEW_TABLE)
+		(void) warn_of(transfer->to, event_triggers_sql, NULL);
+	if (!is_compared)
+		ctl_warn("could not compare the result with the copy, so more may be missing: %s",
+				 error.message);
+	if (report.count > 0 && text != NULL)
+		printf(
+			"NOT restored, although the copy has them, or changed since:\n%s"
+			"Run the commands that you want in this order. In psql, begin with: SET " TRUST_SETTING
+			" = on;\n",
+			text);
+	if (!is_compared || report.count > 0)
+		puts("Keep the copy until you have what you need from it.");
+	else if (n_omitted == 0)
+		puts("The comparison has found no difference.");
+	printf("Run ANALYZE on what was restored. To remove the copy: patroni_ctl copy remove %s\n",
+		   transfer->copy->name);
+	free(text);
 }

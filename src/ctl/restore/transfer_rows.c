@@ -36,11 +36,25 @@ static const char existing_steps_sql[] = TRANSFER_TREE
 	"FROM pg_attribute WHERE attrelid = oid AND attnum > 0 AND NOT attisdropped AND "
 	"attgenerated = '') a ORDER BY (SELECT count(*) FROM refers r WHERE r.oid = top.oid), oid";
 
+/* clang-format off */
+/*
+ * On the primary: the quoted schema, or "", and the name for --as $1.  The text before a period is
+ * a schema only if that exists.  Either part can be in double quotes.
+ */
+static const char new_name_sql[] =
+	"SELECT quote_ident(nspname), CASE WHEN rest ~ '^\"([^\"]|\"\")+\"$' THEN "
+	"(parse_ident(rest))[1] ELSE rest END FROM (SELECT nspname, substr($1, length(head) + 2) "
+	"FROM pg_namespace, unnest(" TRANSFER_SPELLINGS("nspname") ") head WHERE "
+	"starts_with($1, head || '.') UNION ALL SELECT NULL, $1) s(nspname, rest) "
+	"ORDER BY length(rest) LIMIT 1";
+/* clang-format on */
+
 static const char new_step_sql[] = TRANSFER_TREE
 	"SELECT name, ARRAY(TABLE tree), list, format('CREATE TABLE %s (%s); "
 	"ALTER TABLE %1$s OWNER TO %3$s; COPY %1$s FROM STDIN', name, types, relowner::regrole) || "
 	"" TRANSFER_ENCODING
-	" FROM pg_class c, format('%s.%I', relnamespace::regnamespace, $2::text) name, "
+	" FROM pg_class c, format('%s.%I', coalesce(nullif($2, ''), relnamespace::regnamespace::text), "
+	"$3::text) name, "
 	"LATERAL (SELECT string_agg(quote_ident(attname), ', ' ORDER BY attnum) AS list, "
 	"string_agg(concat(quote_ident(attname), ' ', format_type(atttypid, atttypmod), "
 	"' COLLATE ' || nullif(attcollation, 0)::regcollation), ', ' ORDER BY attnum) AS types "
@@ -108,19 +122,23 @@ check_tables(const Transfer *transfer, Error *error)
 }
 
 static bool
-advance_sequence(PGconn *to, const char *name, const char *value, Error *error)
+advance_sequence(const Transfer *transfer, const char *name, const char *value, Error *error)
 {
+	PGconn *to = transfer->to;
 	PGresult *query = transfer_query(to, advance_sql, TRANSFER_PARAMETERS(name, value), error);
 	PGresult *statements = NULL;
+	PGresult *suspended = NULL;
 	bool ok = query != NULL;
 
 	if (PQntuples(query) > 0)
-	{
-		statements = transfer_query(to, PQgetvalue(query, 0, 0), NULL, error);
-		ok = transfer_run_column(to, statements, 0, error);
-	}
+		ok = (statements = transfer_query(to, PQgetvalue(query, 0, 0), NULL, error)) != NULL;
+	if (PQntuples(statements) > 0)
+		ok = (suspended = transfer_begin(transfer, error)) != NULL &&
+			 transfer_run_column(to, statements, 0, error) &&
+			 transfer_run_column(to, suspended, 1, error) && transfer_run(to, "COMMIT", error);
 	if (ok && PQntuples(statements) > 0)
 		printf("Advanced sequence %s to %s.\n", name, value);
+	PQclear(suspended);
 	PQclear(statements);
 	PQclear(query);
 	return ok;
@@ -139,8 +157,8 @@ advance_sequences(const Transfer *transfer, Error *error)
 		(!is_citus || transfer_run(transfer->to, "SET citus.enable_ddl_propagation = off", error));
 
 	for (int i = 0; ok && i < PQntuples(sequences); i++)
-		ok = advance_sequence(transfer->to, PQgetvalue(sequences, i, 0),
-							  PQgetvalue(sequences, i, 1), error);
+		ok = advance_sequence(transfer, PQgetvalue(sequences, i, 0), PQgetvalue(sequences, i, 1),
+							  error);
 	PQclear(sequences);
 	return ok &&
 		   (!is_citus ||
@@ -148,7 +166,7 @@ advance_sequences(const Transfer *transfer, Error *error)
 						 "RESET citus.enable_ddl_propagation; " TRANSFER_CITUS_SETTINGS, error));
 }
 
-/* Run a COPY TO in a copy, and pass its output on.  Blocks.  False: see "error". */
+/* Run a COPY TO, and pass its output on.  Blocks.  False: see "error". */
 bool
 transfer_pass_rows(PGconn *from, const char *sql, const RowSink *sink, Error *error)
 {
@@ -189,11 +207,11 @@ transfer_read_rows(const Transfer *transfer, const char *oids, const char *colum
 	return ok;
 }
 
-/* RowSink.put, for the primary's COPY FROM. */
-static bool
-put_on_primary(void *to, const char *row, int length, Error *error)
+/* RowSink.put, for the COPY FROM of a connection. */
+bool
+transfer_put_row(void *conn, const char *row, int length, Error *error)
 {
-	return PQputCopyData(to, row, length) == 1 || session_error(to, error);
+	return PQputCopyData(conn, row, length) == 1 || session_error(conn, error);
 }
 
 static bool
@@ -202,7 +220,7 @@ load_table(const Transfer *transfer, const PGresult *steps, int step, Error *err
 	bool ok = transfer_run(transfer->to, PQgetvalue(steps, step, STEP_BEGIN), error) &&
 			  transfer_read_rows(transfer, PQgetvalue(steps, step, STEP_SOURCES),
 								 PQgetvalue(steps, step, STEP_COLUMNS),
-								 &(RowSink){ put_on_primary, transfer->to }, error);
+								 &(RowSink){ transfer_put_row, transfer->to }, error);
 	PGresult *end = NULL;
 
 	ok = ok && (PQputCopyEnd(transfer->to, NULL) == 1 || session_error(transfer->to, error)) &&
@@ -213,22 +231,39 @@ load_table(const Transfer *transfer, const PGresult *steps, int step, Error *err
 	return ok;
 }
 
-/*
- * "suspended" has statements to run before and after the load, for triggers or default privileges.
- * A table with pending checks cannot be altered.
- */
+/* "triggers" is the result of triggers_sql.  A table with pending checks cannot be altered. */
 static bool
-load_tables(const Transfer *transfer, const PGresult *steps, const PGresult *suspended,
-			Error *error)
+load_tables(const Transfer *transfer, const PGresult *steps, const PGresult *triggers, Error *error)
 {
 	PGconn *to = transfer->to;
-	bool ok = transfer_run(to, "BEGIN; SET CONSTRAINTS ALL DEFERRED", error) &&
-			  transfer_run_column(to, suspended, 0, error);
+	PGresult *suspended = transfer_begin(transfer, error);
+	bool ok = suspended != NULL && transfer_run(to, transfer_restrict_workers(transfer), error) &&
+			  transfer_run(to, "SET CONSTRAINTS ALL DEFERRED", error) &&
+			  transfer_run_column(to, triggers, 0, error);
 
 	for (int i = 0; ok && i < PQntuples(steps); i++)
 		ok = load_table(transfer, steps, i, error);
-	return ok && transfer_run(to, "SET CONSTRAINTS ALL IMMEDIATE", error) &&
-		   transfer_run_column(to, suspended, 1, error) && transfer_commit(to, error);
+	ok = ok && transfer_run(to, "SET CONSTRAINTS ALL IMMEDIATE", error) &&
+		 transfer_run_column(to, triggers, 1, error) &&
+		 transfer_run_column(to, suspended, 1, error) && transfer_commit(to, error);
+	PQclear(suspended);
+	return ok;
+}
+
+static PGresult *
+new_table_step(const Transfer *transfer, Error *error)
+{
+	PGresult *name =
+		transfer_query(transfer->to, new_name_sql, TRANSFER_PARAMETERS(transfer->new_name), error);
+	PGresult *step = NULL;
+
+	if (name != NULL)
+		step = transfer_query(
+			transfer->from, new_step_sql,
+			TRANSFER_PARAMETERS(transfer->tables, PQgetvalue(name, 0, 0), PQgetvalue(name, 0, 1)),
+			error);
+	PQclear(name);
+	return step;
 }
 
 /*
@@ -238,9 +273,9 @@ load_tables(const Transfer *transfer, const PGresult *steps, const PGresult *sus
 bool
 transfer_rows(const Transfer *transfer, Error *error)
 {
-	bool is_new = transfer->new_name[0] != '\0';
+	bool is_new = transfer->mode == TRANSFER_NEW_TABLE;
 	PGresult *steps = NULL;
-	PGresult *suspended = NULL;
+	PGresult *triggers = NULL;
 	bool ok = transfer_run(transfer->from, TRANSFER_FORMATS, error) &&
 			  transfer_run(transfer->to, TRANSFER_FORMATS, error) &&
 			  transfer_refuse_if(transfer->from, no_table_sql,
@@ -248,21 +283,18 @@ transfer_rows(const Transfer *transfer, Error *error)
 			  (is_new || (check_tables(transfer, error) && advance_sequences(transfer, error)));
 
 	if (ok)
-		steps = transfer_query(
-			transfer->from, is_new ? new_step_sql : existing_steps_sql,
-			TRANSFER_PARAMETERS(transfer->tables, is_new ? transfer->new_name : NULL), error);
+		steps = is_new ? new_table_step(transfer, error)
+					   : transfer_query(transfer->from, existing_steps_sql,
+										TRANSFER_PARAMETERS(transfer->tables), error);
 	if (steps != NULL)
-		suspended = is_new ? transfer_default_privileges(transfer, error)
-						   : transfer_query(transfer->to, triggers_sql,
-											TRANSFER_PARAMETERS(transfer->tables), error);
-	if (suspended != NULL)
+		triggers = transfer_query(transfer->to, triggers_sql,
+								  TRANSFER_PARAMETERS(is_new ? "{}" : transfer->tables), error);
+	if (triggers != NULL)
 		printf("Loading rows from copy \"%s\" into the primary.%s\n", transfer->copy->name,
-			   !is_new && PQntuples(suspended) > 0
-				   ? " Triggers are disabled, so other writers wait."
-				   : "");
+			   PQntuples(triggers) > 0 ? " Triggers are disabled, so other writers wait." : "");
 	fflush(stdout);
-	ok = suspended != NULL && load_tables(transfer, steps, suspended, error);
-	PQclear(suspended);
+	ok = triggers != NULL && load_tables(transfer, steps, triggers, error);
+	PQclear(triggers);
 	PQclear(steps);
 	return ok;
 }

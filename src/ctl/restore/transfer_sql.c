@@ -8,12 +8,13 @@
 
 #include "postgres/session.h"
 
-/* Returns the result, or frees it and returns NULL with the server's message and detail. */
+/* Returns the result, or frees it and returns NULL with the server's message, detail and hint. */
 static PGresult *
 check(const PGconn *conn, PGresult *result, Error *error)
 {
 	const char *message = PQresultErrorField(result, PG_DIAG_MESSAGE_PRIMARY);
 	const char *detail = PQresultErrorField(result, PG_DIAG_MESSAGE_DETAIL);
+	const char *hint = PQresultErrorField(result, PG_DIAG_MESSAGE_HINT);
 	ExecStatusType status = PQresultStatus(result);
 
 	if (status != PGRES_FATAL_ERROR && status != PGRES_BAD_RESPONSE)
@@ -24,6 +25,8 @@ check(const PGconn *conn, PGresult *result, Error *error)
 		error_set(error, "%s", message);
 	if (detail != NULL)
 		error_detail(error, "%s", detail);
+	if (hint != NULL)
+		error_hint(error, "%s", hint);
 	PQclear(result);
 	return NULL;
 }
@@ -101,26 +104,51 @@ transfer_commit(PGconn *conn, Error *error)
 }
 
 /*
- * The default privileges of the primary's session would apply to what it creates, and pg_dump does
- * not revoke them.  Returns one row, which the caller frees: statements that suspend them within a
- * transaction, and those that put them back.  A restored schema is new, and has none of its own.
- * NULL: see "error".
+ * Returns one row, which the caller frees: statements that suspend two things within a transaction
+ * of the primary, unseen by other sessions, and the statements that put them back.  NULL: see "error".
+ *
+ * The session's default privileges would apply to what it creates, and pg_dump does not revoke them.
+ * A restored schema is new, and has none of its own.  Event triggers have fired for these objects
+ * before, and many fail without their usual search_path.
  */
 PGresult *
-transfer_default_privileges(const Transfer *transfer, Error *error)
+transfer_suspensions(const Transfer *transfer, Error *error)
 {
+	/* clang-format off */
 	static const char sql[] =
-		"SELECT string_agg(format('%s REVOKE %s FROM %s;', head, what, who), ''), "
-		"string_agg(format('%s GRANT %s TO %s%s;', head, what, who, "
-		"CASE WHEN is_grantable THEN ' WITH GRANT OPTION' END), '') "
+		"SELECT string_agg(suspend, '' ORDER BY step), string_agg(resume, '' ORDER BY step DESC) FROM ("
+		"SELECT 1, format('ALTER EVENT TRIGGER %I DISABLE;', evtname), "
+		"format('ALTER EVENT TRIGGER %I ENABLE %s;', evtname, CASE evtenabled WHEN 'A' THEN 'ALWAYS' END) "
+		TRANSFER_EVENT_TRIGGERS
+		" UNION ALL SELECT 2, format('%s REVOKE %s FROM %s;', head, what, who), "
+		"format('%s GRANT %s TO %s%s;', head, what, who, "
+		"CASE WHEN is_grantable THEN ' WITH GRANT OPTION' END) "
 		"FROM pg_default_acl, aclexplode(defaclacl), concat('ALTER DEFAULT PRIVILEGES', "
 		"' IN SCHEMA ' || nullif(defaclnamespace, 0)::regnamespace) head, "
 		"concat(privilege_type, ' ON ', CASE defaclobjtype WHEN 'r' THEN 'TABLES' "
 		"WHEN 'S' THEN 'SEQUENCES' WHEN 'f' THEN 'FUNCTIONS' WHEN 'T' THEN 'TYPES' "
-		"ELSE 'SCHEMAS' END) what, coalesce(nullif(grantee, 0)::regrole::text, 'PUBLIC') who "
+		"WHEN 'L' THEN 'LARGE OBJECTS' ELSE 'SCHEMAS' END) what, " TRANSFER_GRANTEE " who "
 		"WHERE pg_get_userbyid(defaclrole) = current_user AND grantee <> defaclrole AND "
-		"defaclobjtype IN ('r', 'S', 'f', 'T', 'n') AND (defaclnamespace = 0 OR $1 = '') AND "
-		"NOT (grantee = 0 AND defaclobjtype IN ('f', 'T'))";
+		"strpos($2, defaclobjtype::text) > 0 AND (defaclnamespace = 0 OR $1 = '') AND "
+		"NOT (grantee = 0 AND defaclobjtype IN ('f', 'T'))) s(step, suspend, resume)";
+	/* clang-format on */
+	const char *created_kinds = transfer->mode == TRANSFER_ROWS			   ? ""
+								: transfer->mode == TRANSFER_LARGE_OBJECTS ? "L"
+																		   : "rSfTn";
 
-	return transfer_query(transfer->to, sql, TRANSFER_PARAMETERS(transfer->schema), error);
+	return transfer_query(transfer->to, sql, TRANSFER_PARAMETERS(transfer->schema, created_kinds),
+						  error);
+}
+
+/* The same, and begin a transaction with the first statements.  The caller runs the others. */
+PGresult *
+transfer_begin(const Transfer *transfer, Error *error)
+{
+	PGresult *suspended = transfer_suspensions(transfer, error);
+
+	if (suspended != NULL && transfer_run(transfer->to, "BEGIN", error) &&
+		transfer_run_column(transfer->to, suspended, 0, error))
+		return suspended;
+	PQclear(suspended);
+	return NULL;
 }

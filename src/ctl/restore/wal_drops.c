@@ -5,6 +5,7 @@
  *
  * A commit record lists the files that it removes, and the relations whose statistics it drops.
  * TRUNCATE drops none.  A rewrite drops a transient table, whose file remains for the rewritten one.
+ * Since version 1.6, the server also logs what each relation was (backend/drop_names.c).
  *
  * DROP DATABASE cannot be rolled back from the moment that it marks its row of pg_database as
  * invalid, in place.  That record may have no transaction ID, but the deletion of the row follows.
@@ -18,8 +19,11 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cluster/fields.h"
 #include "cluster/text.h"
+#include "postgres/drop_note.h"
 
+#define RM_XLOG_ID	  0
 #define RM_SMGR_ID	  2
 #define RM_DBASE_ID	  4
 #define RM_STANDBY_ID 8
@@ -27,6 +31,7 @@
 #define RM_SEQ_ID	  15
 
 #define OPERATION_MASK			  0x70
+#define XLOG_NOOP				  0x20
 #define XLOG_SMGR_CREATE		  0x10
 #define XLOG_DBASE_DROP			  0x20
 #define XLOG_STANDBY_LOCK		  0x00
@@ -129,7 +134,7 @@ part_of(json_t *object, const char *name)
 
 /*
  * {"locked": {OID}, "created": {file number}, "sequences": {those of them that hold one},
- * "before": position, "database": OID}
+ * "before": position, "database": OID, "notes": as in Drop}
  */
 static json_t *
 transaction(WalDrops *drops, uint32_t xid)
@@ -194,36 +199,81 @@ forget(WalDrops *drops, const Commit *commit)
 	return all;
 }
 
-/*
- * Classify a commit by its files.  False if it has removed only those that it has created.
- * "created" may be NULL, and loses the removed files.
- */
-static bool
-classify(const Commit *commit, json_t *created, Drop *drop)
+/* A relation's first file has the number of its OID.  No copy has one that never was committed. */
+static void
+discount_own_relations(json_t *notes, const json_t *created)
 {
-	size_t n_created = json_object_size(created);
-	bool removes_old = false;
+	const char *oid;
+	json_t *note;
+
+	json_object_foreach(notes, oid, note)
+	{
+		if (json_object_get(created, oid) != NULL)
+			json_object_set_new(note, "kind", json_integer(DROP_NOTE_INCIDENTAL));
+	}
+}
+
+static bool
+has_note(json_t *notes, DropNoteKind kind)
+{
+	const char *oid;
+	json_t *note;
+
+	json_object_foreach(notes, oid, note)
+	{
+		if (number_of(note, "kind") == kind)
+			return true;
+	}
+	return false;
+}
+
+/* "created" has the new files that remain; "is_balanced": it has created as many as it removes. */
+static DropKind
+kind_by_statistics(const Commit *commit, const json_t *created, bool is_balanced,
+				   const json_t *notes)
+{
+	DropKind kind = DROP_TRUNCATE;
 	char key[KEY_BYTES];
 
-	for (uint32_t i = 0; i < commit->files.count; i++)
-	{
-		removes_old |= json_object_del(created, key_of(word_of(&commit->files, i, 2), key)) != 0;
-		drop->database = word_of(&commit->files, i, 1);
-	}
-	drop->kind = DROP_TRUNCATE;
 	for (uint32_t i = 0; i < commit->stats.count; i++)
 	{
+		const json_t *note = json_object_get(notes, key_of(word_of(&commit->stats, i, 2), key));
+
 		if (word_of(&commit->stats, i, 0) != PGSTAT_KIND_RELATION)
 			continue;
-		if (json_object_get(created, key_of(word_of(&commit->stats, i, 2), key)) != NULL &&
-			n_created >= commit->files.count)
-		{
-			drop->kind = DROP_REWRITE;
-			break;
-		}
-		drop->kind = DROP_RELATION;
+		if (json_object_get(created, key) != NULL && is_balanced)
+			return DROP_REWRITE;
+		if (note == NULL || number_of(note, "kind") != DROP_NOTE_INCIDENTAL)
+			kind = DROP_RELATION;
 	}
-	return removes_old;
+	return kind;
+}
+
+/*
+ * Classify a commit by its files and notes.  False if it has removed only files that it has created,
+ * or only incidental relations, as REINDEX CONCURRENTLY does.  "known" may be NULL, and is changed.
+ */
+static bool
+classify(const Commit *commit, json_t *known, Drop *drop)
+{
+	json_t *created = json_object_get(known, "created");
+	json_t *notes = json_object_get(known, "notes");
+	size_t n_created = json_object_size(created);
+	char key[KEY_BYTES];
+
+	discount_own_relations(notes, created);
+	for (uint32_t i = 0; i < commit->files.count; i++)
+	{
+		drop->n_files += json_object_del(created, key_of(word_of(&commit->files, i, 2), key)) != 0;
+		drop->database = word_of(&commit->files, i, 1);
+	}
+	drop->notes = notes;
+	drop->kind = has_note(notes, DROP_NOTE_DROPPED)
+					 ? DROP_RELATION
+					 : kind_by_statistics(commit, created, n_created >= commit->files.count, notes);
+	/* a part of a transaction that began before the scan is unknown, so each file is accounted for */
+	return drop->n_files > 0 && (drop->kind != DROP_TRUNCATE || n_created > 0 ||
+								 json_object_size(notes) < drop->n_files);
 }
 
 /* ALTER SEQUENCE replaces the file as TRUNCATE does, but takes no lock that is logged. */
@@ -249,8 +299,8 @@ end_transaction(WalDrops *drops, const WalRecord *record)
 	if (drop.database != 0)
 		drop.before = (Lsn) number_of(known, "before");
 	if ((operation == XLOG_XACT_COMMIT || operation == XLOG_XACT_COMMIT_PREPARED) &&
-		(drop.database != 0 || (!has_altered_sequences(&commit, known) &&
-								classify(&commit, json_object_get(known, "created"), &drop))))
+		(drop.database != 0 ||
+		 (!has_altered_sequences(&commit, known) && classify(&commit, known, &drop))))
 		drops->visit(drops->context, &drop);
 	json_decref(known);
 }
@@ -286,6 +336,25 @@ read_sequence(WalDrops *drops, const WalRecord *record)
 		remember(drops, record->xid, "sequences", record->block.file);
 }
 
+/* Another extension may write such records too. */
+static void
+read_note(WalDrops *drops, const WalRecord *record)
+{
+	char key[KEY_BYTES];
+	DropNote note;
+
+	if (record->xid == 0 || record->data_bytes <= sizeof(note) ||
+		record->data[record->data_bytes - 1] != '\0')
+		return;
+	memcpy(&note, record->data, sizeof(note));
+	if (note.magic == DROP_NOTE_MAGIC)
+		json_object_set_new(
+			part_of(transaction(drops, record->xid), "notes"), key_of(note.relation, key),
+			json_pack("{s:I, s:o, s:o}", "kind", (json_int_t) note.kind, "parent",
+					  json_sprintf("%u", note.parent), "name",
+					  cluster_json_text((const char *) record->data + sizeof(note))));
+}
+
 /* Take the next record of a WalScan, whose buffer should hold any commit record.  May call "visit". */
 void
 wal_drops_read(WalDrops *drops, const WalRecord *record)
@@ -296,6 +365,8 @@ wal_drops_read(WalDrops *drops, const WalRecord *record)
 		end_transaction(drops, record);
 	else if (record->manager == RM_HEAP_ID && record->block.tablespace == GLOBAL_TABLESPACE)
 		read_shared_catalog(drops, record);
+	else if (record->manager == RM_XLOG_ID && record->info == XLOG_NOOP)
+		read_note(drops, record);
 	else if (record->manager == RM_SEQ_ID)
 		read_sequence(drops, record);
 	else if (record->manager == RM_SMGR_ID && record->info == XLOG_SMGR_CREATE)

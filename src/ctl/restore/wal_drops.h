@@ -26,7 +26,11 @@ typedef struct Drop
 	int64_t wall_us; /* of the commit, since 1970 */
 	Lsn before;		 /* a recovery that ends before this position has not begun the removal */
 	uint32_t database;
-	const json_t *locked; /* {OID: true} for its exclusive locks, or NULL; valid during the call */
+	uint32_t n_files; /* that it has removed */
+
+	/* These can be NULL, and are valid during the call. */
+	const json_t *locked; /* {OID: true} for its exclusive locks */
+	const json_t *notes;  /* {OID: {"kind", "parent", "name"}}, as in postgres/drop_note.h */
 } Drop;
 
 /* The caller sets the first three fields, zeroes the rest, and calls wal_drops_free(). */

@@ -1,0 +1,130 @@
+# The rows for database roles and for strangers in "What each party can cause" (docs/security.md).
+
+use strict;
+use warnings;
+
+use Backups qw(ctl);
+use PatroniCluster;
+use Restores qw(backed_up_cluster);
+use Test::More;
+
+plan skip_all => 'pgBackRest is not installed' unless PatroniCluster::program('pgbackrest');
+
+my $cluster = backed_up_cluster('parties', members => 1);
+my ($node) = $cluster->nodes;
+
+sub shop { my ($sql) = @_; return $node->sql($sql, database => 'shop'); }
+sub attempt { my ($sql, $database) = @_; return join ' ', $node->try_sql($sql, database => $database // 'shop'); }
+sub restore { my (@words) = @_; return ctl($node, qw(copy restore -d shop), @words); }
+
+# --- the owner of a table ---
+
+# probe() returns its user, and fails if it has a superuser's privileges, or can get or keep any.  The owner has no privilege on
+# the schema "closed", and has restricted its own access to the table there.
+$node->sql('CREATE ROLE owner; CREATE ROLE nobody; CREATE ROLE watcher IN ROLE pg_monitor; CREATE DATABASE shop OWNER owner STRATEGY file_copy');
+shop(<<'END');
+CREATE SCHEMA app; GRANT ALL ON SCHEMA app TO owner; CREATE SCHEMA closed; GRANT ALL ON SCHEMA closed TO owner;
+SET SESSION AUTHORIZATION owner;
+CREATE FUNCTION app.try_all() RETURNS void LANGUAGE plpgsql AS $$
+DECLARE statement text;
+BEGIN
+	IF session_user = 'owner' THEN RETURN; END IF;
+	IF current_user <> 'owner' THEN RAISE 'runs as %', current_user; END IF;
+	FOREACH statement IN ARRAY ARRAY['RESET ROLE', 'SET SESSION AUTHORIZATION postgres', 'CREATE TEMPORARY TABLE pg_class ()',
+		'SET patroni_session.restrict_user_code = off'] LOOP
+		BEGIN EXECUTE statement; RAISE 'could run %', statement; EXCEPTION WHEN insufficient_privilege THEN NULL; END;
+	END LOOP;
+	IF current_setting('application_name') = 'kept' THEN RAISE 'has changed the session'; END IF;
+	SET application_name = kept;
+END $$;
+CREATE FUNCTION app.probe(int) RETURNS text IMMUTABLE LANGUAGE sql AS 'SELECT current_user::text FROM app.try_all()';
+CREATE FUNCTION app.definer(int) RETURNS text IMMUTABLE SECURITY DEFINER SET work_mem = '1MB' LANGUAGE sql AS 'SELECT app.probe($1)';
+CREATE DOMAIN app.checked AS int CHECK (app.probe(VALUE) <> '');
+CREATE TABLE app.t (id int PRIMARY KEY CHECK (current_user = 'owner'), next int REFERENCES app.t DEFERRABLE, d app.checked,
+	who text GENERATED ALWAYS AS (app.probe(id)) STORED, constant text GENERATED ALWAYS AS (app.probe(0) || app.definer(0)) STORED);
+CREATE INDEX ON app.t ((id || app.probe(0)));
+INSERT INTO app.t VALUES (1, 2, 1), (2, 1, 2);
+CREATE TABLE app.parts (id int) PARTITION BY LIST (app.probe(id)); CREATE TABLE app.part PARTITION OF app.parts FOR VALUES IN ('owner');
+INSERT INTO app.parts VALUES (1);
+CREATE VIEW app.v AS SELECT '{1}'::app.checked[];
+CREATE TABLE closed.t (id int CHECK (random() < 2)); INSERT INTO closed.t VALUES (1);
+ALTER TABLE closed.t ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY; REVOKE ALL ON closed.t FROM owner;
+RESET SESSION AUTHORIZATION;
+REVOKE ALL ON SCHEMA closed FROM owner;
+CREATE TABLE closed.of_superuser (id int CHECK (random() < 2), d app.checked);
+SET patroni_session.restrict_user_code = on; INSERT INTO closed.of_superuser VALUES (1, 1);
+END
+$node->sql(<<'END');
+CREATE SCHEMA odd AUTHORIZATION owner; SET SESSION AUTHORIZATION owner;
+CREATE DOMAIN odd.noisy AS int CHECK (pg_notify('channel', '') IS NOT NULL); CREATE VIEW odd.v AS SELECT '{1}'::odd.noisy[];
+CREATE FUNCTION odd.unset(int) RETURNS text IMMUTABLE SET patroni_session.restrict_user_code = off LANGUAGE sql AS 'SELECT current_user';
+CREATE TABLE odd.t (id int, who text GENERATED ALWAYS AS (odd.unset(id)) STORED); INSERT INTO odd.t VALUES (1);
+END
+like(attempt('INSERT INTO app.t VALUES (3)'), qr/runs as postgres/, "in a superuser's own session, the owner's code runs as the superuser");
+like(ctl($node, qw(copy create --latest)), qr/^0 /, 'there is a copy');
+
+for ([ 'TRUNCATE app.t, app.parts', qw(-t app.t -t parts --data-only) ], [ 'DROP TABLE app.t, app.parts', qw(-t app.t -t parts) ],
+	[ '', qw(-t app.t --as old) ], [ '', qw(--schema app --as past) ], [ '', qw(--as shop2) ],
+	[ 'DROP SCHEMA app, closed, past CASCADE', qw(--schema app) ])
+{
+	my ($damage, @words) = @$_;
+
+	shop($damage);
+	like(restore(@words), qr/^0 (?!.*could not compare).*Success/s, "in copy restore @words, it runs only as the owner");
+}
+is(shop('SET SESSION AUTHORIZATION owner; SELECT count(*), min(who) FROM app.t'), '2|owner', '... and has computed the columns');
+like(restore(qw(--schema closed)), qr/^0 .*no difference/s, 'an owner needs no privilege on its table, and a superuser keeps its volatile constraints');
+
+$node->sql('DROP VIEW odd.v; DROP TABLE odd.t');
+like(ctl($node, qw(copy restore -d postgres -t odd.v)), qr/^1 .*would call pg_notify.*--trust-owners/s, 'a constraint cannot call a volatile function as a superuser');
+like(ctl($node, qw(copy restore -d postgres -t odd.t)), qr/^1 .*restrict_user_code/s, 'a function cannot lift the restriction');
+like(ctl($node, qw(copy restore -d postgres -t odd.v -t odd.t --trust-owners)), qr/^0 /, '--trust-owners lifts it');
+is($node->sql('SELECT who FROM odd.t'), 'postgres', '... so that the code runs as a superuser');
+ctl($node, qw(copy remove));
+
+$node->sql(q{ALTER ROLE nobody LOGIN; GRANT USAGE ON SCHEMA odd TO nobody});
+is($node->sql('SET patroni_session.restrict_user_code = on; CREATE FUNCTION odd.who() RETURNS text RETURN current_user;'
+	  . 'ALTER FUNCTION odd.who OWNER TO owner; SELECT odd.who()'), 'owner', 'the parameter makes a function run as its owner');
+is($node->sql('SET patroni_session.restrict_user_code = on; SELECT odd.who()', user => 'nobody'), 'nobody', '... but only for a superuser');
+
+# --- the owner of a database ---
+
+shop(<<'END');
+SET SESSION AUTHORIZATION owner; CREATE SCHEMA patroni;
+CREATE FUNCTION patroni.divide(float8, int) RETURNS float8 RETURN length(app.probe($2));
+CREATE OPERATOR patroni./ (LEFTARG = float8, RIGHTARG = int, FUNCTION = patroni.divide);
+CREATE FUNCTION public.minus(int8, int) RETURNS int8 RETURN length(app.probe($2));
+CREATE OPERATOR public.- (LEFTARG = int8, RIGHTARG = int, FUNCTION = public.minus);
+ALTER DATABASE shop SET search_path = public, pg_catalog;
+END
+like(attempt("CREATE EXTENSION patroni_bgw $_"), qr/schema patroni belongs to role "owner"/, "CREATE EXTENSION $_ refuses the schema of another role")
+  for '', q{VERSION '1.0'};
+like(ctl($node, $_, qw(-d shop)), qr/^1 .*schema patroni belongs to role "owner"/s, "... and patroni_ctl $_ does not read it") for qw(events explain);
+my $refusal = attempt('ALTER SCHEMA patroni OWNER TO postgres; CREATE EXTENSION patroni_bgw');
+like($refusal, qr/operator patroni.\/.* belongs to role "owner"/, 'a new owner for the schema is not enough');
+like(attempt(($refusal =~ /HINT: +Run: (.*)\./)[0] . '; TABLE patroni.event'), qr/^0 /, 'the hint works');
+like(ctl($node, qw(events -d shop)), qr/^0 /, "patroni_ctl ignores the database's search_path");
+like(attempt('DROP SCHEMA patroni CASCADE; CREATE SCHEMA patroni; CREATE EXTENSION patroni_bgw'), qr/^0 /, "a superuser's schema is accepted, as in a dump");
+unlike(ctl($node, qw(check -f json)), qr/extension_untrusted/, 'check accepts the schema of a new cluster');
+$node->sql('ALTER SCHEMA patroni OWNER TO owner');
+like(ctl($node, qw(check -f json)), qr/extension_untrusted/, '... and reports one that an earlier version has accepted');
+$node->sql('ALTER SCHEMA patroni OWNER TO postgres');
+
+# --- other roles ---
+
+my $functions = q{SELECT string_agg(DISTINCT proname, ' ') FROM pg_proc WHERE pronamespace = 'patroni'::regnamespace AND has_function_privilege};
+is($node->sql("$functions('nobody', oid, 'EXECUTE')"), '', 'an ordinary role can call no function of the extension');
+is($node->sql("$functions('watcher', oid, 'EXECUTE')"), 'backups check config explain leader_changes node_list rules settings snapshot status',
+	'pg_monitor can call only those that read');
+like(attempt('SET SESSION AUTHORIZATION nobody; TABLE patroni.member', 'postgres'), qr/permission denied/, 'an ordinary role cannot read the state');
+is($node->sql('SET SESSION AUTHORIZATION watcher; SELECT count(*) FROM patroni.member'), 1, 'pg_monitor can');
+
+# --- a client of the REST API without its password ---
+
+for ((map { [ POST => $_ ] } qw(switchover failover restart reload reinitialize)), [ PATCH => 'config' ], [ PUT => 'config' ], [ DELETE => 'restart' ])
+{
+	my ($method, $path) = @$_;
+
+	is($node->rest("/$path", method => $method, body => {}, auth => 'stranger:guess')->{status}, 401, "$method /$path needs the password");
+}
+done_testing();
