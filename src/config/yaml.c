@@ -741,6 +741,43 @@ read_stream(Reader *reader)
 }
 
 /*
+ * JSON escapes a character beyond U+FFFF as two surrogates, which libyaml refuses.  If the text is
+ * JSON, where every backslash begins an escape, rewrite them in place.  Returns the new length.
+ */
+static size_t
+join_surrogates(char *text, size_t length)
+{
+	bool has_any = strstr(text, "\\ud") != NULL || strstr(text, "\\uD") != NULL;
+	json_t *document = has_any ? json_loadb(text, length, JSON_DECODE_ANY, NULL) : NULL;
+	size_t used = 0;
+
+	if (document == NULL)
+		return length;
+	json_decref(document);
+	for (size_t i = 0; i < length;)
+	{
+		char pair[sizeof("\\ud83d\\ude00")] = "";
+		unsigned high;
+		unsigned low;
+
+		if (text[i] == '\\' && length - i >= sizeof(pair))
+			memcpy(pair, text + i, sizeof(pair) - 1);
+		if (sscanf(pair, "\\u%4x\\u%4x", &high, &low) == 2 && high >= 0xd800 && high < 0xdc00)
+		{
+			used += (size_t) snprintf(text + used, sizeof(pair) - 1, "\\U%08X",
+									  0x10000 + ((high - 0xd800) << 10) + (low - 0xdc00));
+			i += sizeof(pair) - 1;
+			continue;
+		}
+		if (text[i] == '\\')
+			text[used++] = text[i++];
+		text[used++] = text[i++];
+	}
+	explicit_bzero(text + used, length - used);
+	return used;
+}
+
+/*
  * Read one YAML document.  "name" is what problems call it; "root_path" is
  * the path of its value in the whole configuration ("" for a file).  Returns
  * a new reference (null for an empty text), or NULL after an error has been
@@ -769,6 +806,7 @@ yaml_parse(const char *text, size_t length, const char *name, Places *places, co
 	         yaml_parser_initialize(&reader->parser))
 	{
 		reader->text = utf8;
+		reader->length = join_surrogates(utf8, reader->length);
 		yaml_parser_set_encoding(&reader->parser, YAML_UTF8_ENCODING);
 		yaml_parser_set_input_string(&reader->parser, (const unsigned char *) utf8, reader->length);
 		value = read_stream(reader);
