@@ -1,7 +1,8 @@
 /*-------------------------------------------------------------------------
  *
  * test_phases.c
- *      Runs the real tables of phases in one to three groups, with a fault at every transition.
+ *      Runs the real tables of phases in one to three groups, and with two sites, with a fault at
+ *      every transition.
  *
  * An agent here does what phase_loop.c does, except that its steps take no time and it sees the
  * other groups' records late.  The clock advances only when no agent has anything to write.
@@ -20,6 +21,7 @@
 #include "command/rolling.h"
 #include "ctl/phases.h"
 #include "ctl/restore/restore.h"
+#include "ctl/site/site_operation.h"
 #include "ctl/upgrade/upgrade.h"
 
 #define GROUPS_MAX	3
@@ -39,17 +41,29 @@ typedef struct Subject
 {
 	const PhaseTable *table;
 	const char *action;
-	const char *first;	/* phase */
-	const char *commit; /* the first phase after the commit point; NULL = it is never reached */
+	const char *first;	   /* phase */
+	const char *commit;	   /* the first phase after the commit point; NULL = it is never reached */
+	const char *site_gate; /* the last site phase before that; NULL = there is one site */
 } Subject;
 
 static const Subject subjects[] = {
-	{ &upgrade_table, "upgrade", "check", "adopt" },
-	{ &upgrade_table, "check", "check", NULL },
-	{ &upgrade_table, "back", "back-check", "back-adopt" },
-	{ &upgrade_table, "finish", "finish", "remove" },
-	{ &restore_table, "restore", "check", "commit" },
+	{ &upgrade_table, "upgrade", "check", .commit = "adopt" },
+	{ &upgrade_table, "check", "check", .commit = NULL },
+	{ &upgrade_table, "back", "back-check", .commit = "back-adopt" },
+	{ &upgrade_table, "finish", "finish", .commit = "remove" },
+	{ &restore_table, "restore", "check", .commit = "commit" },
 };
+
+static const Subject site_subjects[] = {
+	{ &upgrade_table, "upgrade", "site-check", "adopt", "site-claim" },
+	{ &upgrade_table, "check", "site-check", NULL, "site-check" },
+	{ &upgrade_table, "back", "back-check", "back-adopt", "back-site" },
+	{ &upgrade_table, "finish", "site-finish", "remove", "site-finish" },
+	{ &restore_table, "restore", "check", "commit", "site-claim" },
+};
+
+/* The steps that a leader has completed in any run, as "OPERATION PHASE". */
+static json_t *completed_steps;
 
 typedef enum Fault
 {
@@ -89,6 +103,7 @@ typedef struct World
 	TestAgent agents[GROUPS_MAX][N_MEMBERS];
 	int64_t now_ms;
 	int n_transitions;
+	bool has_passed_site_gate;
 	const char *violation; /* the first; NULL = none */
 } World;
 
@@ -161,6 +176,8 @@ begin(World *world, int group)
 		json_array_append_new(groups, json_integer(i));
 	if (scenario->n_groups > 1 && !scenario->lacks_gate)
 		json_object_set(record, PHASE_GROUPS, groups);
+	if (scenario->subject->site_gate != NULL)
+		json_object_set_new(record, SITE_PHASES, json_pack("{s:i}", "term", 1));
 	json_decref(groups);
 	store(world, group, record);
 }
@@ -228,12 +245,32 @@ check_gate(World *world, int group, const char *before)
 	const Phase *phase = phase_find(subject->table, text_of(world->last[group], "phase"));
 	bool is_commit = subject->commit != NULL && strcmp(phase->name, subject->commit) == 0;
 
+	if (is_commit && subject->site_gate != NULL && !world->has_passed_site_gate)
+		world->violation = "the operation is committed without the other site";
 	if (world->scenario->lacks_gate || strcmp(phase->name, before) == 0 ||
 		!(is_commit || (phase->awaits_groups && phase->kind == PHASE_REVERSIBLE)))
 		return;
 	for (int other = 0; other < world->scenario->n_groups; other++)
 		if (!has_reached(world, other, phase, before))
 			world->violation = "a group has passed a gate before all were ready";
+}
+
+static const char *
+step_name(const PhaseTable *table, const Phase *phase)
+{
+	static char name[64];
+
+	snprintf(name, sizeof(name), "%s %s", table->operation, phase->name);
+	return name;
+}
+
+static void
+complete_site_step(World *world, const Phase *phase)
+{
+	const Subject *subject = world->scenario->subject;
+
+	world->has_passed_site_gate |= strcmp(phase->name, subject->site_gate) == 0;
+	json_object_set_new(completed_steps, step_name(subject->table, phase), json_true());
 }
 
 /* Returns whether the agent has written something. */
@@ -260,6 +297,8 @@ run_round(World *world, int group, int member)
 	if (patch == NULL && phase_step(phase, &record, names[member]) != NULL)
 	{
 		patch = phase_report(phase, &record, names[member], agent->will_fail ? "it fails" : NULL);
+		if (world->scenario->subject->site_gate != NULL && member == 0 && !agent->will_fail)
+			complete_site_step(world, phase);
 		agent->will_fail = false;
 	}
 	if (patch == NULL)
@@ -429,6 +468,26 @@ test_fault_at_every_transition(void **state)
 			try_faults(&subjects[i], n_groups);
 }
 
+/* A site is never a Citus cluster, so there is one group. */
+static void
+test_two_sites(void **state)
+{
+	(void) state;
+	completed_steps = json_pack("{}");
+	for (int i = 0; i < COUNT(site_subjects); i++)
+		try_faults(&site_subjects[i], 1);
+	for (int i = 0; i < COUNT(site_subjects); i++)
+	{
+		const PhaseTable *table = site_subjects[i].table;
+
+		for (const Phase *phase = table->phases; phase->name != NULL; phase++)
+			if (phase->only_with != NULL && strcmp(phase->only_with, SITE_PHASES) == 0 &&
+				json_object_get(completed_steps, step_name(table, phase)) == NULL)
+				fail_msg("no run has reached \"%s\"", step_name(table, phase));
+	}
+	json_decref(completed_steps);
+}
+
 static void
 test_client_is_interrupted(void **state)
 {
@@ -485,6 +544,7 @@ main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_fault_at_every_transition),
+		cmocka_unit_test(test_two_sites),
 		cmocka_unit_test(test_client_is_interrupted),
 		cmocka_unit_test(test_groups_split_without_gate),
 		cmocka_unit_test(test_phases_of_earlier_releases),

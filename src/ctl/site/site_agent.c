@@ -7,12 +7,7 @@
  * (cluster/site_order.h).  It has no phases: it compares the member's files with the site lease, so
  * a member that was down does the same later.  The HA loop stops a server with superseded data.
  *
- * Invariants:
- *  (1) Data is replaced only if the site lease supersedes it, neither site is paused, and the
- *      primary site responds with the new data.  Until then, a forced failover can use it.
- *  (2) One member gets the new data from the primary site.  The others keep theirs until that one
- *      streams, and get it from there.
- *  (3) The data is replaced as on a standby of the primary site, and kept in the same way.
+ * site_plan.c decides.  The data is replaced and kept as on a standby of the primary site.
  *-------------------------------------------------------------------------
  */
 #include <inttypes.h>
@@ -31,6 +26,7 @@
 #include "ctl/restore/restore.h"
 #include "ctl/site/other_site.h"
 #include "ctl/site/site_operation.h"
+#include "ctl/site/site_plan.h"
 #include "ctl/site/witness.h"
 #include "ctl/upgrade/upgrade.h"
 #include "node/site_role.h"
@@ -54,6 +50,7 @@ typedef struct SiteAgent
 	char key[SITE_REPORTER_MAX];  /* of this member's report */
 	char source[CLUSTER_URL_MAX]; /* of the primary site, if an upgrade reads from there */
 	const char *state;			  /* for the next report */
+	bool keeps;					  /* the old data, if FOLLOW_MAY_CLEAR holds */
 	int64_t beat_ms;
 	json_t *first_report; /* that of the member "first", as last seen */
 	int64_t first_seen_ms;
@@ -386,64 +383,15 @@ is_first_awaited(SiteAgent *site)
 	return clock_now_ms() - site->first_seen_ms <= number_of(site->order, "timeout_ms");
 }
 
-/* Invariant (2).  The compare-and-swap chooses one of several members. */
+/* The compare-and-swap chooses one of several members. */
 static bool
-has_turn(SiteAgent *site)
+become_first(SiteAgent *site)
 {
-	const ClusterView *view = view_of(site);
-	const char *first = text_of(site->order, "first");
-	json_t *order;
-	bool ok;
+	json_auto_t *order = site_order_read(site->witness);
 
-	if (view->has_leader)
-		return streams(cluster_find_member(view, view->leader));
-	if (strcmp(first, site->key) == 0)
-		return true;
-	if (site->up.agent.settings.tags.nofailover)
-		return false;
-	order = site_order_read(site->witness);
-	ok = json_equal(order, site->order) &&
-		 json_object_set_new(order, "first", json_string(site->key)) == 0 &&
-		 site_order_swap(site->witness, order, &site->up.error);
-	json_decref(order);
-	return ok;
-}
-
-/* Invariant (1). */
-static StepResult
-begin_replacing(SiteAgent *site)
-{
-	Upgrade *up = &site->up;
-	const json_t *plan = json_object_get(site->order, "restore");
-	bool keeps;
-
-	if (agent_is_paused(&up->agent))
-		return waits(site, "waiting until this site is resumed");
-	if (agent_server_runs(up->agent.settings.data_dir) ||
-		cluster_is_leader(view_of(site), up->agent.settings.name) ||
-		!site_mark_equals(&site->role.mark, &lease_of(site)->mark))
-		return waits(site, "stopping PostgreSQL");
-	if (!needs_other_version(site))
-	{
-		if (plan == NULL ||
-			(!has_text(site->order, "operation", "restore") && !has_current_system(site)))
-			return waits(site,
-						 "this member has missed the operation; give it an empty data_dir and "
-						 "the bin_dir of the primary site's version, and restart its "
-						 "supervisor");
-		if (!can_keep_data(site, plan, &keeps))
-			return STEP_FAILED;
-	}
-	if (lease_of(site)->is_paused)
-		return waits(site, "waiting until the primary site is resumed");
-	if (!view_of(site)->has_leader && is_first_awaited(site))
-		return waits(site, "waiting for a leader with the new data");
-	if (!primary_site_responds(site))
-	{
-		error_set(&up->error, "waiting for a replication connection to the primary site");
-		return STEP_FAILED;
-	}
-	return has_turn(site) ? STEP_HOLD : waits(site, "waiting for a leader with the new data");
+	return json_equal(order, site->order) &&
+		   json_object_set_new(order, "first", json_string(site->key)) == 0 &&
+		   site_order_swap(site->witness, order, &(Error){ 0 });
 }
 
 /* The patch that restores this site's values of the settings in "patch".  A new object. */
@@ -500,41 +448,30 @@ adopt(SiteAgent *site, bool is_upgrade)
 		!adopt_identifier(up->agent.store,
 						  upgrade_text(up, "%" PRIu64, lease_of(site)->system_identifier)))
 		return error_set(&up->error, "could not write to the DCS");
-	for (int i = 0; i < WRITE_TRIES && !is_lease_of(site, view_of(site)->system_identifier); i++)
-		agent_wait(&up->agent, ROUND_MS);
 	return is_lease_of(site, view_of(site)->system_identifier) ||
 		   error_set(&up->error, "the DCS does not show the new system identifier");
 }
 
-/* Invariant (3).  The member is held, and may have been interrupted. */
 static StepResult
-replace_data(SiteAgent *site)
+convert_data(SiteAgent *site)
+{
+	if (!adopt(site, true) ||
+		(!view_of(site)->has_leader && !site->role.is_primary && !use_primary_site(site)))
+		return STEP_FAILED;
+	return upgrade_catch_up(&site->up);
+}
+
+static bool
+clear_data(SiteAgent *site)
 {
 	Upgrade *up = &site->up;
-	const Settings *settings = &up->agent.settings;
-	const json_t *plan = json_object_get(site->order, "restore");
-	char note[PATH_MAX];
-	bool has_begun =
-		path_beside(note, settings->data_dir, RESTORE_NOTE_SUFFIX) && access(note, F_OK) == 0;
-	bool keeps = true;
 
-	if (!has_begun && (needs_other_version(site) || !is_superseded(site)))
-	{
-		if (up->plan == NULL)
-			return STEP_RELEASE;
-		if (!adopt(site, true) ||
-			(!view_of(site)->has_leader && !site->role.is_primary && !use_primary_site(site)))
-			return STEP_FAILED;
-		return upgrade_catch_up(up);
-	}
-	if (plan == NULL || (!has_begun && !can_keep_data(site, plan, &keeps)))
-		return restore_files_return(settings, &up->error) ? STEP_RELEASE : STEP_FAILED;
 	ctl_warn("site \"%s\" was restored: %s the data of this member, which is then cloned",
-			 lease_of(site)->site, keeps ? "renaming" : "removing");
-	return adopt(site, false) && restore_files_clear(settings, plan, keeps, &up->error) &&
-				   restore_files_commit(settings, &up->error)
-			   ? STEP_RELEASE
-			   : STEP_FAILED;
+			 lease_of(site)->site, site->keeps ? "renaming" : "removing");
+	return adopt(site, false) &&
+		   restore_files_clear(&up->agent.settings, json_object_get(site->order, "restore"),
+							   site->keeps, &up->error) &&
+		   restore_files_commit(&up->agent.settings, &up->error);
 }
 
 /* --- afterward --- */
@@ -581,24 +518,117 @@ await_stream(SiteAgent *site)
 	return !is_finish || (upgrade_clean_up(up) && forget_upgrade(site)) ? STEP_DONE : STEP_FAILED;
 }
 
+/* --- the stages "follow" and "finish" --- */
+
+static bool
+find_fact(SiteAgent *site, FollowFact fact)
+{
+	const Agent *agent = &site->up.agent;
+	const ClusterView *view = view_of(site);
+	char note[PATH_MAX];
+
+	switch (fact)
+	{
+		case FOLLOW_HAS_LEASE:
+			return lease_of(site)->exists &&
+				   !sites_lease_is_former(&site->witness->view, &site->role);
+		case FOLLOW_IS_HELD:
+			return agent_is_held(agent);
+		case FOLLOW_IS_CLEARING:
+			return path_beside(note, agent->settings.data_dir, RESTORE_NOTE_SUFFIX) &&
+				   access(note, F_OK) == 0;
+		case FOLLOW_IS_SUPERSEDED:
+			return is_superseded(site);
+		case FOLLOW_IS_UNDECIDED:
+			return is_undecided(site);
+		case FOLLOW_HAS_UPGRADE_PLAN:
+			return site->up.plan != NULL;
+		case FOLLOW_NEEDS_VERSION:
+			return needs_other_version(site);
+		case FOLLOW_HAS_RESTORE_PLAN:
+			return json_object_get(site->order, "restore") != NULL;
+		case FOLLOW_MISSED_UPGRADE:
+			return !has_text(site->order, "operation", "restore") && !has_current_system(site);
+		case FOLLOW_IS_PAUSED:
+			return agent_is_paused(agent);
+		case FOLLOW_LEASE_IS_PAUSED:
+			return lease_of(site)->is_paused;
+		case FOLLOW_IS_STOPPED:
+			return !agent_server_runs(agent->settings.data_dir) &&
+				   !cluster_is_leader(view, agent->settings.name) &&
+				   site_mark_equals(&site->role.mark, &lease_of(site)->mark);
+		case FOLLOW_HAS_LEADER:
+			return view->has_leader;
+		case FOLLOW_LEADER_STREAMS:
+			return streams(cluster_find_member(view, view->leader));
+		case FOLLOW_IS_FIRST:
+			return has_text(site->order, "first", site->key);
+		case FOLLOW_OTHER_IS_FIRST:
+			return is_first_awaited(site);
+		case FOLLOW_MAY_LEAD:
+			return !agent->settings.tags.nofailover;
+		case FOLLOW_MAY_CLEAR:
+			return can_keep_data(site, json_object_get(site->order, "restore"), &site->keeps);
+		case FOLLOW_PRIMARY_RESPONDS:
+			return primary_site_responds(site);
+	}
+	return false;
+}
+
 static StepResult
-run_follow(SiteAgent *site)
+execute(SiteAgent *site, const FollowRule *rule)
 {
 	StepResult result;
 
+	switch (rule->action)
+	{
+		case FOLLOW_WAIT:
+			return STEP_WAITS;
+		case FOLLOW_FAIL:
+			return STEP_FAILED;
+		case FOLLOW_GET_READY:
+			if ((result = get_ready(site)) != STEP_DONE)
+				return result;
+			site->state = "ready";
+			return waits(site, rule->reason);
+		case FOLLOW_AWAIT_STREAM:
+			return await_stream(site);
+		case FOLLOW_BECOME_FIRST:
+			return become_first(site) ? STEP_HOLD : STEP_WAITS;
+		case FOLLOW_HOLD:
+			return STEP_HOLD;
+		case FOLLOW_CONVERT:
+			return convert_data(site);
+		case FOLLOW_CLEAR:
+			return clear_data(site) ? STEP_RELEASE : STEP_FAILED;
+		case FOLLOW_RETURN:
+			return restore_files_return(&site->up.agent.settings, &site->up.error) ? STEP_RELEASE
+																				   : STEP_FAILED;
+		case FOLLOW_RELEASE:
+			return STEP_RELEASE;
+	}
+	return STEP_FAILED;
+}
+
+static StepResult
+run_follow(SiteAgent *site)
+{
+	FollowFacts facts = { 0 };
+	const FollowRule *rule;
+	FollowFact needed;
+
 	site->up.record = json_object_get(site->order, "upgrade");
-	if (!lease_of(site)->exists || sites_lease_is_former(&site->witness->view, &site->role))
-		return waits(site, "the witness DCS has no site lease");
-	if (agent_is_held(&site->up.agent))
-		return replace_data(site);
-	if (is_superseded(site))
-		return begin_replacing(site);
-	if (!is_undecided(site))
-		return await_stream(site);
-	if ((result = get_ready(site)) != STEP_DONE)
-		return result;
-	site->state = "ready";
-	return waits(site, "waiting until the primary site is resumed");
+	site->keeps = true;
+	while ((rule = site_plan_next(facts, &needed)) == NULL)
+	{
+		if (find_fact(site, needed))
+			facts.hold |= needed;
+		else
+			facts.fail |= needed;
+	}
+	if (rule->reason != NULL)
+		error_set(&site->up.error, "%s", rule->reason);
+	return execute(site, rule);
 }
 
 /* --- the loop --- */
