@@ -41,6 +41,7 @@ my @nodes = ($north->nodes, $south->nodes);
 my ($standby) = $south->nodes;
 my @upgrade = (qw(upgrade --force --timeout 120 --to), $to);
 
+sub archive_command { return $south->key_json('config')->{postgresql}{parameters}{archive_command}; }
 sub all_rows { return join ' ', $sites->rows_of(@nodes); }
 sub versions { my (@of) = @_; return join ' ', map { $_->sql(q{SELECT current_setting('server_version_num')::int / 10000}) } @of; }
 sub leftovers { my ($version) = @_; return join ' ', map { glob "$_->{directory}/{$version/data,*/*.patroni-plan*,*/*.patroni-work*}" } @nodes; }
@@ -142,9 +143,10 @@ if ($ENV{PATRONI_TEST_LONG})
 }
 
 my ($kept) = $north->standbys;
-like(run($primary, @upgrade, '--keep', $kept->{name}), qr/^0 (?!.*cloned).*Success: the cluster runs PostgreSQL $to.*Site "south" follows/s, 'the upgrade converts both sites');
+like(run($primary, @upgrade, '--keep', $kept->{name}, '--archive-command', 'true new'), qr/^0 (?!.*cloned).*Success: the cluster runs PostgreSQL $to.*Site "south" follows/s, 'the upgrade converts both sites');
 $kept->{is_kept} = 1;
 is(versions($primary, $south->nodes), "$to $to $to", '... to the new version');
+is(archive_command(), 'true new', '... and the standby site has its archive_command');
 $sites->insert('north', 2);
 $sites->wait_until_ready('north');
 
@@ -153,6 +155,7 @@ $kept->{is_kept} = 0;
 $primary = $sites->insert('north', 3);
 $sites->wait_until_ready('north');
 is(versions(@nodes) . ' ' . all_rows(), "$from $from $from $from [1,3] [1,3] [1,3] [1,3]", '... to the old version and its data');
+is(archive_command(), undef, '... and its settings');
 like(run($primary, qw(upgrade finish --force --timeout 120)), qr/^0 /, 'that is finished');
 has_none($to, '... in both sites');
 

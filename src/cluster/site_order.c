@@ -51,9 +51,10 @@ bool
 site_order_awaits(const json_t *order, const SiteMirror *role, const char *member)
 {
 	const char *stage = text_of(order, "stage");
+	const char *state = text_of(site_order_report(order, role->site, member), "state");
 
-	if (stage[0] == '\0' || !role->exists ||
-		strcmp(text_of(site_order_report(order, role->site, member), "state"), "done") == 0)
+	if (stage[0] == '\0' || !role->exists || strcmp(state, "done") == 0 ||
+		strcmp(state, "refused") == 0)
 		return false;
 	if (strcmp(text_of(order, "site"), role->site) == 0)
 		return !role->is_primary && strcmp(stage, "follow") == 0;

@@ -16,8 +16,9 @@
  *      former          in that stage, the order that returns if the operation goes no further
  *      restore, upgrade    likewise for the other stages; they stay for members that are down
  *      first           the member that gets the new data from the primary site
- *      reports         by "SITE/MEMBER": {state, message, beat, problems, notes}; "state" is
- *                      "busy", "ready" (for the commit point) or "done"
+ *      reports         by "SITE/MEMBER": {state, message, beat, problems, notes, unseals}; "state" is
+ *                      "busy", "ready" (for the commit point), "done" or "refused"
+ *      serial, sealed  see ctl/site/order_seal.h; nothing that is not sealed may be executed
  *-------------------------------------------------------------------------
  */
 #ifndef PATRONI_CLUSTER_SITE_ORDER_H

@@ -13,7 +13,6 @@
 
 #include "cluster/text.h"
 #include "config/config_internal.h"
-#include "config/seal.h"
 #include "config/site_compared.h"
 
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-"
@@ -172,24 +171,6 @@ archives(const json_t *document)
 }
 
 /*
- * The witness DCS must reveal no password, so this is only 16 bits of a digest of all three.  A new
- * reference, or NULL.
- */
-static json_t *
-password_checksum(const Settings *settings)
-{
-	char text[3 * sizeof(settings->superuser.password)];
-	char digest[SECRET_TEXT_SIZE];
-	bool ok;
-
-	snprintf(text, sizeof(text), "%s\n%s\n%s", settings->superuser.password,
-			 settings->replication.password, settings->rewind.password);
-	ok = secret_digest(text, digest);
-	explicit_bzero(text, sizeof(text));
-	return ok ? json_stringn(digest, 4) : NULL;
-}
-
-/*
  * The settings that should be alike in both sites, as a JSON object of texts; a new reference.
  * A standby does not start if one of the limits is lower than on its primary (the PostgreSQL
  * manual, "Hot Standby").
@@ -214,7 +195,6 @@ compared_settings(const Merge *merge, const json_t *document)
 		json_sprintf("%zu", json_object_size(document_get(merge->dynamic, "proxies.hosts"))));
 	json_object_set_new(compared, ARCHIVING_COMPARED,
 						json_string(archives(document) ? "on" : "off"));
-	json_object_set_new(compared, PASSWORDS_COMPARED, password_checksum(settings));
 	for (size_t i = 0; i < sizeof(parameters) / sizeof(parameters[0]); i++)
 	{
 		const json_t *value =

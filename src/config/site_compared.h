@@ -11,6 +11,8 @@
 
 #define PROXIES_COMPARED   "the number of proxies"
 #define ARCHIVING_COMPARED "WAL archiving"
-#define PASSWORDS_COMPARED "the checksum of the roles' passwords"
+
+/* See node/site_role.c.  Version 1.5 publishes a checksum without a key, under another name. */
+#define PASSWORDS_COMPARED "the keyed checksum of the roles' passwords"
 
 #endif /* PATRONI_CONFIG_SITE_COMPARED_H */

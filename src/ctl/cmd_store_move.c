@@ -21,11 +21,14 @@
 #include "ctl/store_update.h"
 
 /* The configuration first: it has the pause. */
-static const char *const lasting_keys[] = {
-	"config", OPERATION_CLAIM_KEY, "initialize", "history",		   "promotions", "status",
-	"sync",	  "failsafe",		   "failover",	 "leader_changes", "roster",	 "site",
-	"backup", "upgraded",		   NULL
-};
+static const char *const lasting_keys[] = { "config",	   OPERATION_CLAIM_KEY,
+											"initialize",  "history",
+											"promotions",  "status",
+											"sync",		   "failsafe",
+											"failover",	   "leader_changes",
+											"roster",	   "site",
+											"backup",	   "upgraded",
+											"site_orders", NULL };
 
 /* The cluster as both stores have it. */
 typedef struct Move

@@ -36,8 +36,9 @@ put_text(const char *value, char **text)
 	return EDIT_PUT;
 }
 
-static EditResult
-put_if_changed(const EditedKey *key, const json_t *value, char **text)
+/* The result of an edit that has computed this value: it is written unless the key has it. */
+EditResult
+edited_json(const EditedKey *key, const json_t *value, char **text)
 {
 	json_auto_t *before = json_loads(key->value, 0, NULL);
 
@@ -110,7 +111,7 @@ edit_patch(const EditedKey *key, const void *context, char **text, Error *error)
 		return refuse(error, "the change cannot be applied");
 	if (key->value == NULL && json_object_size(value) == 0)
 		return EDIT_KEEP;
-	return put_if_changed(key, value, text);
+	return edited_json(key, value, text);
 }
 
 /* Merge a patch recursively into a key with a JSON object, or create it.  Null removes a field. */
@@ -156,7 +157,7 @@ edit_pause(const EditedKey *key, const void *context, char **text, Error *error)
 	if ((is_paused ? json_object_set_new(config, "pause", json_true())
 				   : json_object_del(config, "pause")) != 0)
 		return refuse(error, "the cluster has no valid configuration in the DCS");
-	return put_if_changed(key, config, text);
+	return edited_json(key, config, text);
 }
 
 /* Pause or resume the cluster.  A missing configuration is not created. */
@@ -181,7 +182,7 @@ edit_reseal(const EditedKey *key, const void *context, char **text, Error *error
 	(void) error;
 	if (secrets_reseal(reseal->document, config, SEAL_FOR_CLUSTER, reseal->unreadable))
 		error_clear(reseal->unreadable);
-	return config != NULL ? put_if_changed(key, config, text) : EDIT_KEEP;
+	return config != NULL ? edited_json(key, config, text) : EDIT_KEEP;
 }
 
 /*
@@ -285,7 +286,7 @@ edit_record(const EditedKey *key, const void *context, char **text, Error *error
 		return refuse(error, "the operation is in another phase");
 	if (json_object_update_recursive(record, change->patch) != 0)
 		return refuse(error, "the change cannot be applied");
-	return put_if_changed(key, record, text);
+	return edited_json(key, record, text);
 }
 
 /*
@@ -316,7 +317,7 @@ edit_replace(const EditedKey *key, const void *context, char **text, Error *erro
 	if (rolling_is_running(record) ? strcmp(text_of(record, "id"), next->id) != 0
 								   : !next->may_have_ended)
 		return refuse(error, "it is no longer running");
-	return put_if_changed(key, next->record, text);
+	return edited_json(key, next->record, text);
 }
 
 /* Replace the running record that has this ID, or with "may_have_ended" also one that has ended. */

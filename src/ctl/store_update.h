@@ -52,6 +52,7 @@ extern DcsOutcome store_update(Store *store, const char *name, KeyEdit edit, con
 extern DcsOutcome store_release_leader(Store *store, const char *leader, Error *error);
 
 /* store_edits.c: for any key */
+extern EditResult edited_json(const EditedKey *key, const json_t *value, char **text);
 extern DcsOutcome store_set(Store *store, const char *name, const char *text, Error *error);
 extern DcsOutcome store_swap(Store *store, const char *name, const char *text, uint64_t version,
 							 Error *error);

@@ -15,6 +15,10 @@
 #include "node/site_role.h"
 
 #include <stdlib.h>
+#include <string.h>
+
+#include "config/site_compared.h"
+#include "postgres/data_secret.h"
 
 /* Set these keys in a section, which is created if needed.  Takes "keys" over. */
 static bool
@@ -54,6 +58,28 @@ apply_role(const char *dynamic_json, const MultisiteSettings *site, const SiteMi
 }
 
 /*
+ * Let "patroni_ctl check" compare the passwords of both sites.  The checksum is published in the
+ * witness DCS, which lacks its key, and it is too short to confirm a guess even with the key.
+ */
+static void
+add_password_checksum(Settings *settings)
+{
+	json_t *compared = json_loads(settings->ha.multisite.compared, 0, NULL);
+	char text[3 * sizeof(settings->superuser.password) + 16];
+	char extended[SITE_COMPARED_MAX] = "";
+	char checksum[SECRET_TEXT_SIZE];
+
+	snprintf(text, sizeof(text), "passwords\n%s\n%s\n%s", settings->superuser.password,
+			 settings->replication.password, settings->rewind.password);
+	if (compared != NULL && data_secret_derive(settings->data_dir, text, checksum) &&
+		json_object_set_new(compared, PASSWORDS_COMPARED, json_stringn(checksum, 4)) == 0 &&
+		json_dumpb(compared, extended, sizeof(extended), JSON_COMPACT) < sizeof(extended))
+		memcpy(settings->ha.multisite.compared, extended, sizeof(extended));
+	explicit_bzero(text, sizeof(text));
+	json_decref(compared);
+}
+
+/*
  * As settings_merge(), for a member whose site has this role.  Without a role (!role->exists) the
  * result is that of settings_merge().  On false, the caller frees *settings and does not use it.
  */
@@ -72,7 +98,9 @@ site_role_merge(Settings *settings, const LocalConfig *local, const char *dynami
 	config_problems_init(&again);
 	text = apply_role(dynamic_json, &settings->multisite, role);
 	ok = text != NULL && settings_merge(settings, local, text, &again);
-	if (!ok)
+	if (ok)
+		add_password_checksum(settings);
+	else
 		config_problems_append(problems, &again);
 	config_problems_free(&again);
 	free(text);

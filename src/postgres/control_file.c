@@ -145,6 +145,7 @@ control_file_parse(const unsigned char *data, size_t size, ControlFile *control,
 	control->wal_block_size = get32(sizes + AT_WAL_BLOCK_SIZE);
 	control->wal_segment_size = get32(sizes + AT_WAL_SEGMENT_SIZE);
 	control->data_checksum_version = get32(data + layout->at_checksum);
+	memcpy(control->nonce, data + layout->at_crc - sizeof(control->nonce), sizeof(control->nonce));
 	return true;
 }
 

@@ -47,6 +47,7 @@ typedef struct ControlFile
 	int			max_locks_per_transaction;
 	uint32_t	wal_block_size;
 	uint32_t	wal_segment_size;
+	unsigned char nonce[32]; /* a secret: the bytes before the CRC; see data_secret.c */
 } ControlFile;
 
 extern bool control_file_parse(const unsigned char *data, size_t size, ControlFile *control,

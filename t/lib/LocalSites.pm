@@ -7,11 +7,13 @@ use strict;
 use warnings;
 
 use Backups qw(small_wal);
+use JSON::PP ();
 use PatroniCluster;
 
 my $TTL = 10;
 
 # Options: members, the number of each site as [north, south]; config, called with each node and its configuration.
+# start, if given, is called to start each node.
 # North runs and has the table t; south streams.
 sub new
 {
@@ -30,10 +32,19 @@ sub new
 			$option{config}->($node, $config);
 		});
 	}
-	$self->{north}->start;
+	if ($option{start})
+	{
+		$self->{north}->start_etcd;
+		$option{start}->($_) for $self->{north}->nodes;
+		$self->{north}->wait_for_leader;
+	}
+	else
+	{
+		$self->{north}->start;
+	}
 	$self->{north}->leader->sql('CREATE TABLE t (id int)');
 	$self->{south}->start_etcd;
-	$_->start for $self->{south}->nodes;
+	$option{start} ? $option{start}->($_) : $_->start for $self->{south}->nodes;
 	$self->wait_until_ready('north');
 	return $self;
 }
@@ -46,6 +57,14 @@ sub key_json
 	local $self->{north}{scope} = 'witness';
 
 	return $self->{north}->key_json($key) // {};
+}
+
+sub put_json
+{
+	my ($self, $key, $value) = @_;
+	local $self->{north}{scope} = 'witness';
+
+	return $self->{north}->put_key($key, JSON::PP::encode_json($value));
 }
 
 sub report

@@ -22,6 +22,7 @@
 
 const Wire *faultless_wire_of(const DcsConfig *config);
 #define wire_of faultless_wire_of
+#include "ctl/site/order_seal.h"
 #include "dcs/memory_wire.h"
 #undef wire_of
 
@@ -263,6 +264,24 @@ run_replace(void)
 	return store_replace_record(store, "a", false, record, &error);
 }
 
+static DcsOutcome
+run_ledger(void)
+{
+	json_auto_t *order = parsed("{'serial':5}");
+	json_auto_t *remarks = parsed("{'own':1}");
+
+	return order_complete(&(OrderParty){ .local = store }, order, "m", remarks, &error);
+}
+
+static DcsOutcome
+run_report(void)
+{
+	json_auto_t *order = parsed(row->before);
+	json_auto_t *report = parsed("{'own':1}");
+
+	return order_add_report(store, order, "south/m", report, &error);
+}
+
 static char sealed_config[256];
 
 static const Row rows[] = {
@@ -284,6 +303,9 @@ static const Row rows[] = {
 	{ "edit_record", run_record, "rolling", RUNNING, "'own':1", .conflict = "{'cancel':true}" },
 	{ "edit_replace", run_replace, "rolling", RUNNING, "'id':'ab'", "{'id':'c'}",
 	  .overwrites = true },
+	{ "edit_ledger", run_ledger, ORDER_LEDGER_KEY, NULL, "'own':1", .conflict = "{'serial':6}" },
+	{ "edit_report", run_report, "sites_operation", "{'id':'a','stage':'check'}", "'own':1",
+	  .conflict = "{'stage':'follow'}" },
 };
 
 #define FOR_EACH_ROW for (row = rows; row < rows + sizeof(rows) / sizeof(rows[0]); row++)

@@ -20,6 +20,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "postgres/data_secret.h"
+
 #define BIT(hardship) (UINT32_C(1) << (hardship))
 
 #define LARGE_LAG 1048576 /* more WAL than a run writes */
@@ -188,4 +190,14 @@ sim_sites_section(int site)
 					 (json_int_t) (sim_sites.ttl_us / 1000000), "retry_timeout",
 					 (json_int_t) (sim.profile.retry_timeout_ms / 1000), "maximum_lag_on_failover",
 					 (json_int_t) sim_sites.maximum_lag, "mode", sim_sites.mode);
+}
+
+/* In place of postgres/data_secret.c: the simulated servers have no files. */
+bool
+data_secret_derive(const char *data_directory, const char *purpose, char key[SECRET_TEXT_SIZE])
+{
+	(void) data_directory;
+	(void) purpose;
+	key[0] = '\0';
+	return false;
 }

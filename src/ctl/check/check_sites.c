@@ -52,6 +52,9 @@ compare_settings(Check *check, const SiteReport *own, const SiteReport *other)
 	const char *name;
 	const json_t *value;
 
+	/* The key of the checksum changes with a major upgrade. */
+	if (own->system_identifier != other->system_identifier)
+		json_object_del(here, PASSWORDS_COMPARED);
 	/* a site that runs another release may not publish all of them */
 	json_object_foreach(here, name, value)
 	{

@@ -24,6 +24,7 @@
 #include "cluster/text.h"
 #include "command/rolling.h"
 #include "ctl/restore/restore.h"
+#include "ctl/site/order_seal.h"
 #include "ctl/site/other_site.h"
 #include "ctl/site/site_operation.h"
 #include "ctl/site/site_plan.h"
@@ -32,10 +33,9 @@
 #include "node/site_role.h"
 #include "postgres/replace/kept_data.h"
 
-#define ROUND_MS	250
-#define IDLE_MS		2000 /* after a failure, or while the witness is unreachable */
-#define BEAT_MS		3000
-#define WRITE_TRIES 10
+#define ROUND_MS 250
+#define IDLE_MS	 2000 /* after a failure, or while the witness is unreachable */
+#define BEAT_MS	 3000
 
 /* In the local DCS: this site's values of the settings that an upgrade has replaced. */
 #define BACK_PATCH_KEY "upgraded_config"
@@ -44,7 +44,10 @@ typedef struct SiteAgent
 {
 	Upgrade up; /* its agent and error serve a restore too */
 	Witness *witness;
-	json_t *order;	 /* as it was when the round began */
+	OrderParty party;
+	OrderStatus status;
+	json_t *shown;	 /* the key as it was when the round began; not authenticated */
+	json_t *order;	 /* its content if that is authentic, else NULL */
 	json_t *remarks; /* the lists "problems" and "notes" of this stage */
 	SiteMirror role;
 	char key[SITE_REPORTER_MAX];  /* of this member's report */
@@ -95,36 +98,13 @@ is_same_stage(const json_t *a, const json_t *b)
 	return has_text(a, "id", text_of(b, "id")) && has_text(a, "stage", text_of(b, "stage"));
 }
 
-/* Merge a patch, which is stolen, into the order.  False: its stage has ended, or the DCS failed. */
-static bool
-update_order(SiteAgent *site, json_t *patch)
-{
-	bool is_current = true;
-	bool ok = false;
-
-	for (int i = 0; i < WRITE_TRIES && is_current && !ok; i++)
-	{
-		json_t *shown = site_order_read(site->witness);
-		json_t *order = json_deep_copy(shown);
-		uint64_t version = site->witness->view.versions[SITE_KEY_OPERATION];
-
-		is_current = is_same_stage(order, site->order);
-		ok = is_current && json_object_update_recursive(order, patch) == 0 &&
-			 (json_equal(order, shown) || site_order_swap(site->witness, order, &(Error){ 0 }));
-		is_current &= site->witness->view.versions[SITE_KEY_OPERATION] != version;
-		json_decref(order);
-		json_decref(shown);
-	}
-	json_decref(patch);
-	return ok;
-}
-
 /* Write this member's report if it has changed.  "is_busy" adds a sign of life now and then. */
 static bool
 report(SiteAgent *site, const char *message, bool is_busy)
 {
-	json_t *own =
-		json_pack("{s:s, s:o}", "state", site->state, "message", cluster_json_text(message));
+	json_auto_t *own = json_pack("{s:s, s:o, s:b}", "state", site->state, "message",
+								 cluster_json_text(message), "unseals", true);
+	DcsOutcome outcome;
 
 	json_object_update(own, site->remarks);
 	if (is_busy && clock_now_ms() >= site->beat_ms + BEAT_MS)
@@ -132,7 +112,9 @@ report(SiteAgent *site, const char *message, bool is_busy)
 		json_object_set_new(own, "beat", json_integer(clock_wall_ms()));
 		site->beat_ms = clock_now_ms();
 	}
-	return update_order(site, json_pack("{s:{s:o}}", "reports", site->key, own));
+	outcome = order_add_report(site->witness->store, site->shown, site->key, own, &(Error){ 0 });
+	witness_refresh(site->witness, 0);
+	return outcome == DCS_DONE;
 }
 
 /* As upgrade_tick().  Only a check is given up when its stage ends. */
@@ -315,6 +297,7 @@ is_superseded(const SiteAgent *site)
 	ControlFile control;
 
 	return strcmp(lease->site, site->role.site) != 0 &&
+		   lease->mark.former_identifier != lease->system_identifier &&
 		   control_file_load(site->up.agent.settings.data_dir, &control, NULL) &&
 		   site_mark_supersedes(
 			   &lease->mark, lease->system_identifier,
@@ -389,7 +372,7 @@ become_first(SiteAgent *site)
 {
 	json_auto_t *order = site_order_read(site->witness);
 
-	return json_equal(order, site->order) &&
+	return json_equal(order, site->shown) &&
 		   json_object_set_new(order, "first", json_string(site->key)) == 0 &&
 		   site_order_swap(site->witness, order, &(Error){ 0 });
 }
@@ -650,15 +633,19 @@ begin_round(SiteAgent *site)
 	}
 	agent_wait(agent, 0);
 	witness_refresh(site->witness, 0);
-	order = site_order_read(site->witness);
-	if (!is_same_stage(order, site->order))
-		json_object_clear(site->remarks);
+	error_clear(&site->up.error);
 	json_decref(site->order);
-	site->order = order;
+	site->party = order_party(&agent->settings, agent->store, site->witness->store);
+	site->status = order_accept(&site->party, &site->order, &site->up.error);
+	sites_view_read(&site->witness->view, store_view(site->witness->store));
+	order = site_order_read(site->witness);
+	if (!is_same_stage(order, site->shown))
+		json_object_clear(site->remarks);
+	json_decref(site->shown);
+	site->shown = order;
 	site_mirror_read(&site->role, view_of(site));
 	site_order_reporter(site->key, site->witness->site, agent->settings.name);
 	json_array_clear(site->up.texts);
-	error_clear(&site->up.error);
 	site->source[0] = '\0';
 	site->state = "busy";
 	return true;
@@ -671,7 +658,7 @@ is_wanted(const SiteAgent *site)
 	const Agent *agent = &site->up.agent;
 
 	return agent_is_held(agent) ||
-		   (site_order_awaits(site->order, &site->role, agent->settings.name) &&
+		   (site_order_awaits(site->shown, &site->role, agent->settings.name) &&
 			!(rolling_is_running(agent->record) && rolling_has_agents(agent->record)));
 }
 
@@ -683,6 +670,45 @@ log_obstacle(const char *text)
 	if (strcmp(last, text) != 0)
 		ctl_warn("following the other site: %s", text);
 	snprintf(last, sizeof(last), "%s", text);
+}
+
+/* In the stage "follow", "done" would mean that this member has the new data. */
+static StepResult
+refuse_order(SiteAgent *site)
+{
+	Error *error = &site->up.error;
+
+	error_wrap(error, "the order in the witness DCS is refused");
+	log_obstacle(error->message);
+	json_object_set_new(site->remarks, "problems", json_pack("{s:b}", error->message, true));
+	site->state = has_text(site->shown, "stage", "follow") ? "refused" : "done";
+	return STEP_WAITS;
+}
+
+/* A held member goes on without an order, because it has to be released. */
+static StepResult
+run_order(SiteAgent *site)
+{
+	const Agent *agent = &site->up.agent;
+	json_t *completion;
+	StepResult result;
+
+	if (site->status == ORDER_NEEDS_DCS)
+		return STEP_FAILED;
+	if (agent_is_held(agent))
+		return run_follow(site);
+	if (site->status != ORDER_AUTHENTIC)
+		return site->status == ORDER_REFUSED ? refuse_order(site) : STEP_FAILED;
+	if ((completion = order_completion(&site->party, site->order, agent->settings.name)) != NULL)
+	{
+		json_object_update_new(site->remarks, completion);
+		return STEP_DONE;
+	}
+	result = has_text(site->order, "stage", "check") ? run_check(site) : run_follow(site);
+	if (result == STEP_DONE && order_complete(&site->party, site->order, agent->settings.name,
+											  site->remarks, &site->up.error) != DCS_DONE)
+		return STEP_FAILED;
+	return result;
 }
 
 /* Returns the exit code, or -1 to go on. */
@@ -701,8 +727,7 @@ run_round(SiteAgent *site)
 	}
 	if (!is_wanted(site))
 		return CTL_EXIT_OK;
-	result = has_text(site->order, "stage", "check") && !agent_is_held(agent) ? run_check(site)
-																			  : run_follow(site);
+	result = run_order(site);
 	if (result == STEP_HOLD || result == STEP_RELEASE || result == STEP_SWITCHED)
 	{
 		(void) report(site, result == STEP_HOLD ? "replacing its data" : "starting", true);
@@ -741,6 +766,7 @@ command_site_agent(Ctl *ctl)
 	}
 	PQfinish(up->conn);
 	witness_close(site.witness);
+	json_decref(site.shown);
 	json_decref(site.order);
 	json_decref(site.remarks);
 	json_decref(site.first_report);

@@ -38,6 +38,7 @@ extern void site_command_follow(const Ctl *ctl, const json_t *record);
 extern json_t *site_order_read(const struct Witness *witness);
 extern bool site_order_swap(struct Witness *witness, const json_t *order, Error *error);
 extern StepResult site_step_claim(PhaseLoop *loop, uint64_t system_identifier, uint32_t timeline);
+extern bool site_step_can_order(const PhaseLoop *loop);
 extern StepResult site_step_order(PhaseLoop *loop, const char *stage, json_t *fields);
 extern StepResult site_step_withdraw(PhaseLoop *loop);
 extern StepResult site_step_await(PhaseLoop *loop, const char *state);

@@ -27,8 +27,12 @@ StepResult
 site_restore_check(void *context)
 {
 	Restore *restore = context;
-	StepResult result = site_step_order(&restore->loop, "check", fields_of(restore));
+	StepResult result;
 
+	/* The recovery then brings the key, and those members check before they replace their data. */
+	if (!site_step_can_order(&restore->loop))
+		return STEP_DONE;
+	result = site_step_order(&restore->loop, "check", fields_of(restore));
 	return result == STEP_DONE ? site_step_await(&restore->loop, "done") : result;
 }
 
@@ -41,7 +45,7 @@ site_restore_pause(void *context)
 	const Witness *witness;
 	json_int_t highest;
 
-	if (result == STEP_DONE)
+	if (result == STEP_DONE && site_step_can_order(&restore->loop))
 		result = site_step_order(&restore->loop, "follow", fields_of(restore));
 	if (result != STEP_DONE)
 		return result;
@@ -66,6 +70,8 @@ site_restore_claim(void *context)
 		return restore_fail(restore);
 	result =
 		site_step_claim(&restore->loop, control.system_identifier, control.checkpoint_timeline);
+	if (result == STEP_DONE && site_step_can_order(&restore->loop))
+		result = site_step_order(&restore->loop, "follow", fields_of(restore));
 	if (result != STEP_DONE)
 		return result;
 	return restore_update(

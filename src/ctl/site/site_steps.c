@@ -12,6 +12,7 @@
 #include "base/clock.h"
 #include "cluster/site_order.h"
 #include "cluster/text.h"
+#include "ctl/site/order_seal.h"
 #include "ctl/site/site_operation.h"
 #include "ctl/site/witness.h"
 #include "ctl/store_update.h"
@@ -47,7 +48,10 @@ swap_key(Witness *to, SiteKey key, char *text, Error *error)
 					  site_key_names[key]);
 }
 
-/* The key "sites_operation" as of the last refresh, which the caller frees; NULL = none. */
+/*
+ * The key "sites_operation" as of the last refresh, which the caller frees; NULL = none.  It is not
+ * authenticated, so only its reports may be used; see order_accept().
+ */
 json_t *
 site_order_read(const Witness *from)
 {
@@ -137,6 +141,28 @@ new_order(const PhaseLoop *loop, const char *stage, json_t *last)
 	return order;
 }
 
+/* Can this member seal an order?  See order_can_issue(). */
+bool
+site_step_can_order(const PhaseLoop *loop)
+{
+	OrderParty party;
+
+	if (!loop->agent->settings.multisite.is_enabled)
+		return true; /* site_step_witness() reports that */
+	party = order_party(&loop->agent->settings, loop->agent->store, NULL);
+	return order_can_issue(&party);
+}
+
+/* *order is NULL unless it is authentic, because parts of it are sealed again.  False: wait. */
+static bool
+read_last_order(PhaseLoop *loop, OrderParty *party, json_t **order)
+{
+	if (site_step_witness(loop) == NULL)
+		return false;
+	*party = order_party(&loop->agent->settings, loop->agent->store, witness->store);
+	return order_accept(party, order, loop->error) != ORDER_NEEDS_DCS;
+}
+
 /*
  * Begin a stage of the order (cluster/site_order.h), unless it has begun, and set its fields.
  * Steals them; NULL keeps those of the last operation.
@@ -145,25 +171,22 @@ StepResult
 site_step_order(PhaseLoop *loop, const char *stage, json_t *fields)
 {
 	const char *key = strcmp(stage, "check") == 0 ? stage : loop->record.operation;
-	json_t *last;
-	json_t *order;
-	bool ok;
+	json_auto_t *last = NULL;
+	json_auto_t *order = NULL;
+	OrderParty party;
 
-	if (site_step_witness(loop) == NULL)
+	if (!read_last_order(loop, &party, &last))
 	{
 		json_decref(fields);
 		return STEP_WAITS;
 	}
-	last = site_order_read(witness);
 	order = has_text(last, "id", loop->record.id) && has_text(last, "stage", stage)
 				? json_deep_copy(last)
 				: new_order(loop, stage, last);
 	if (fields != NULL)
 		json_object_set_new(order, key, fields);
-	ok = json_equal(order, last) || site_order_swap(witness, order, loop->error);
-	json_decref(order);
-	json_decref(last);
-	return ok ? STEP_DONE : STEP_WAITS;
+	return json_equal(order, last) || order_issue(&party, order, loop->error) ? STEP_DONE
+																			  : STEP_WAITS;
 }
 
 /*
@@ -173,19 +196,16 @@ site_step_order(PhaseLoop *loop, const char *stage, json_t *fields)
 StepResult
 site_step_withdraw(PhaseLoop *loop)
 {
-	json_t *order;
-	json_t *former;
-	bool ok;
+	json_auto_t *order = NULL;
+	const json_t *former;
+	OrderParty party;
 
 	if (sites_of(loop) == NULL)
 		return STEP_DONE;
-	if (site_step_witness(loop) == NULL)
+	if (!read_last_order(loop, &party, &order))
 		return STEP_WAITS;
-	order = site_order_read(witness);
 	former = json_object_get(order, "former");
-	ok = former == NULL || site_order_swap(witness, former, loop->error);
-	json_decref(order);
-	return ok ? STEP_DONE : STEP_WAITS;
+	return former == NULL || order_issue(&party, former, loop->error) ? STEP_DONE : STEP_WAITS;
 }
 
 /* Add a list of a member's report to that list in a patch of the record. */
@@ -202,6 +222,21 @@ copy_remarks(json_t *patch, const char *list, const json_t *report, const char *
 		json_object_update_recursive(patch, remark);
 		json_decref(remark);
 	}
+}
+
+/* A member of version 1.5 cannot read the commands of an upgrade, and would keep its old ones. */
+static void
+check_release(json_t *patch, const json_t *order, const json_t *report, const char *who)
+{
+	json_auto_t *problem = NULL;
+
+	if (json_object_size(json_object_get(json_object_get(order, "check"), "config_patch")) == 0 ||
+		json_is_true(json_object_get(report, "unseals")))
+		return;
+	problem = phase_remark(
+		patch, "problems", who,
+		"--archive-command and --restore-command need patroni_bgw 1.6 or later on this member");
+	json_object_update_recursive(patch, problem);
 }
 
 /* The members may need any time, as long as one of them reports progress. */
@@ -242,6 +277,7 @@ site_step_await(PhaseLoop *loop, const char *state)
 		char who[SITE_REPORTER_MAX + 16];
 
 		snprintf(who, sizeof(who), "site \"%s\", %s", site, name);
+		check_release(patch, order, report, who);
 		copy_remarks(patch, "problems", report, who);
 		copy_remarks(patch, "notes", report, who);
 		if (has_text(report, "state", state) || has_text(report, "state", "done"))

@@ -27,6 +27,18 @@ fields_of(const json_t *record)
 	return fields;
 }
 
+/*
+ * The same for the last upgrade, whose order may be lost or from version 1.5.  NULL if this site does
+ * not have its record, as after "back".
+ */
+static json_t *
+committed_fields(const Upgrade *up)
+{
+	json_auto_t *upgraded = agent_get_key(up->agent.store, UPGRADE_KEY);
+
+	return json_object_get(upgraded, "seed") != NULL ? fields_of(upgraded) : NULL;
+}
+
 static StepResult
 claim(Upgrade *up, const char *identifier_key)
 {
@@ -93,7 +105,8 @@ site_upgrade_back(void *context)
 	Upgrade *up = context;
 	StepResult result = claim(up, "old_identifier");
 
-	return result == STEP_DONE ? site_step_order(&up->loop, "follow", NULL) : result;
+	return result == STEP_DONE ? site_step_order(&up->loop, "follow", committed_fields(up))
+							   : result;
 }
 
 /* Let the other site remove its unused data, while this one still has the seed. */
@@ -101,11 +114,7 @@ StepResult
 site_upgrade_finish(void *context)
 {
 	Upgrade *up = context;
-	json_t *upgraded = agent_get_key(up->agent.store, UPGRADE_KEY);
-	/* the witness may have lost the fields; the record of "back" lacks them */
-	json_t *fields = json_object_get(upgraded, "seed") != NULL ? fields_of(upgraded) : NULL;
-	StepResult result = site_step_order(&up->loop, "finish", fields);
+	StepResult result = site_step_order(&up->loop, "finish", committed_fields(up));
 
-	json_decref(upgraded);
 	return result == STEP_DONE ? site_step_await(&up->loop, "done") : result;
 }

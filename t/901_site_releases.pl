@@ -1,0 +1,84 @@
+# Two sites go from release 1.5.0 to this one, one at a time, and back.  A site failover works at each stage.
+# While they differ, a restore works from the newer site, and is refused from the older one, whose orders have no seal.
+
+use strict;
+use warnings;
+
+use Backups qw(ctl labels_in);
+use LocalSites;
+use PatroniCluster;
+use Restores qw(time_on);
+use Test::More;
+use TwoReleases;
+
+plan skip_all => 'release 1.5.0 is not built' unless use_old_release('1.5.0');
+plan skip_all => 'pgBackRest is not installed' unless PatroniCluster::program('pgbackrest');
+
+my $repository;
+my $sites = LocalSites->new('site_releases', members => [ 1, 1 ], start => sub { start_with($_[0], 'old') }, config => sub {
+	my ($node, $config) = @_;
+
+	use_own_server($node, $config);
+	$repository //= PatroniCluster::make_directory("$node->{cluster}{base}/repository");
+	$config->{bootstrap}{dcs}{backup} = { repository => $repository, interval => 0 };
+});
+my %node = map { $_ => $sites->{$_}->nodes } qw(north south);
+my ($primary, $standby) = qw(north south);
+my @rows;
+
+sub n_backups { return scalar labels_in($repository, $sites->{north}{scope}); }
+
+sub insert
+{
+	push @rows, 1 + @rows;
+	return $sites->insert($primary, $rows[-1]);
+}
+
+sub have_all_rows
+{
+	my ($what) = @_;
+
+	$sites->wait_until_ready($primary);
+	return is_deeply([ $sites->rows_of(values %node) ], [ ('[' . join(',', @rows) . ']') x 2 ], $what);
+}
+
+# The primary site is lost, and returns with that release.
+sub fail_over
+{
+	my ($release) = @_;
+	my $lost = $node{$primary};
+	my $what = "the $node{$standby}{release} release takes over from the $lost->{release} one, and the $release one follows";
+
+	$lost->kill9;
+	$lost->remove_traces;
+	($primary, $standby) = ($standby, $primary);
+	insert();
+	start_with($lost, $release);
+	return have_all_rows($what);
+}
+
+# Insert a row, and restore to the time before it.
+sub restore
+{
+	local $ENV{PATRONI_CTL} = programs_of($node{$primary}{release}) . '/patroni_ctl';
+	my $time = time_on($node{$primary});
+
+	insert();
+	$sites->wait_until_ready($primary);
+	return ctl($node{$primary}, qw(restore --force --time), $time);
+}
+
+$sites->wait_for('there is a backup', sub { n_backups() });
+fail_over('new');
+like(restore(), qr/^1 .*site "north", node1: .*install patroni_bgw 1.6 or later.*Nothing was changed/s, 'a restore from the old release is refused');
+unlike(ctl($node{north}, 'check'), qr/checksum of the roles/, 'the releases do not disagree about the passwords');
+fail_over('old');
+like(restore(), qr/^0 .*Success: the cluster is restored\n.*Site "south" follows/s, 'the old release follows a restore of the new one');
+pop @rows;
+have_all_rows('... and both sites have the restored rows');
+fail_over('new');
+fail_over('new');
+fail_over('old');
+fail_over('old');
+
+done_testing();
