@@ -96,7 +96,9 @@ host_admit(Host *host, const Command *command)
 	Error why;
 
 	operations_read(&operations, host_store_is_reachable(host) ? host_view(host) : NULL, &keys);
-	if (operations_admit(&operations, intent_of(command), member, &why))
+	if (operations_admit(&operations, intent_of(command), member, &why) &&
+		operations_reach_members(host->settings.dcs_driver, host_view(host), intent_of(command),
+								 &why))
 		return host_submit(host, command);
 	refusal.ops = &refusal_ops;
 	refusal.state = &why;

@@ -236,6 +236,35 @@ a_race_is_noticed_after_the_write(void **state)
 			}
 }
 
+static bool
+reaches(const char *dcs, const char *version, Intent intent)
+{
+	char value[80];
+	const ClusterKey key = { .name = "members/a", .value = value, .session = "1", .version = 1 };
+	ClusterView view;
+	Error why;
+	bool ok;
+
+	snprintf(value, sizeof(value), "{\"node_id\":\"3fa2\",\"product_version\":\"%s\"}", version);
+	cluster_view_init(&view);
+	cluster_view_apply(&view, &key);
+	ok = operations_reach_members(dcs, &view, intent, &why);
+	cluster_view_free(&view);
+	return ok;
+}
+
+static void
+a_member_that_cannot_be_started_is_not_stopped(void **state)
+{
+	(void) state;
+	assert_false(reaches("zookeeper", "1.5.0", INTENT_STOP));
+	assert_false(reaches("kubernetes", "1.5.0", INTENT_RESTORE));
+	assert_true(reaches("zookeeper", "1.5.0", INTENT_SWITCHOVER));
+	assert_true(reaches("zookeeper", "1.6.0", INTENT_STOP));
+	assert_true(reaches("zookeeper", "1.10.0", INTENT_STOP));
+	assert_true(reaches("consul", "1.5.0", INTENT_STOP));
+}
+
 int
 main(void)
 {
@@ -244,6 +273,7 @@ main(void)
 		cmocka_unit_test(leftovers_forbid_nothing),
 		cmocka_unit_test(the_record_says_who_owns_the_pause),
 		cmocka_unit_test(a_race_is_noticed_after_the_write),
+		cmocka_unit_test(a_member_that_cannot_be_started_is_not_stopped),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
