@@ -263,14 +263,11 @@ like($three->log_text($offset), qr/database files are incompatible with server.*
 	'another major version: the server says which');
 $three->stop;
 PatroniCluster::spew("$three->{data_directory}/PG_VERSION", $version);
-chmod 0755, $three->{data_directory};
+chmod 02775, $three->{data_directory};
 $offset = $three->log_size;
 $three->start;
-$three->wait_for_log(qr/WARNING:  start as standby failed/, $offset);
-like($three->log_text($offset), qr/has invalid permissions/, 'a data directory that is open to all: likewise');
-chmod 0700, $three->{data_directory};
 $cluster->wait_until_streaming(nodes => [$three]);
-ok(1, 'when that is mended it goes on by itself');
+like($three->log_text($offset), qr/changed the mode of data directory .* from 2775 to 0700/, 'a data directory that is open to all is made private');
 $three->stop;
 
 # --- and back to two plain servers ---

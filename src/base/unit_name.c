@@ -17,6 +17,27 @@
 #include "base/file.h"
 
 static char name[160]; /* "" = not known yet */
+static bool uses_pods;
+
+/* A pod has no unit. */
+static const struct
+{
+	const char *with_unit;
+	const char *with_pod;
+} commands[] = {
+	{ "journalctl -u " UNIT_NAME_DEFAULT, "kubectl logs POD" },
+	{ "systemctl status " UNIT_NAME_DEFAULT, "kubectl describe pod POD" },
+	{ "systemctl reload " UNIT_NAME_DEFAULT, "kubectl rollout restart statefulset NAME" },
+	{ "systemctl restart " UNIT_NAME_DEFAULT, "kubectl delete pod POD" },
+	{ "journalctl -k", "kubectl describe pod POD" },
+};
+
+/* The members are pods of Kubernetes.  From now on, unit_name_put() names commands of kubectl. */
+void
+unit_name_use_pods(void)
+{
+	uses_pods = true;
+}
 
 /* For a program outside the unit: choose the packaged unit that reads this file. */
 void
@@ -67,15 +88,23 @@ unit_name(void)
 	return name;
 }
 
+static const char *
+replace(const char *hint, const char *from, const char *to, char *buffer, size_t size)
+{
+	const char *at = hint != NULL ? strstr(hint, from) : NULL;
+
+	if (at == NULL || strcmp(from, to) == 0)
+		return hint;
+	snprintf(buffer, size, "%.*s%s%s", (int) (at - hint), hint, to, at + strlen(from));
+	return buffer;
+}
+
 /* The hint with unit_name() in the place of UNIT_NAME_DEFAULT: "hint" itself, or "buffer". */
 const char *
 unit_name_put(const char *hint, char *buffer, size_t size)
 {
-	const char *at = hint != NULL ? strstr(hint, UNIT_NAME_DEFAULT) : NULL;
-
-	if (at == NULL || strcmp(unit_name(), UNIT_NAME_DEFAULT) == 0)
-		return hint;
-	snprintf(buffer, size, "%.*s%s%s", (int) (at - hint), hint, unit_name(),
-			 at + strlen(UNIT_NAME_DEFAULT));
-	return buffer;
+	for (size_t i = 0; uses_pods && i < sizeof(commands) / sizeof(commands[0]); i++)
+		if (replace(hint, commands[i].with_unit, commands[i].with_pod, buffer, size) == buffer)
+			return buffer;
+	return replace(hint, UNIT_NAME_DEFAULT, unit_name(), buffer, size);
 }

@@ -16,6 +16,7 @@
 #define UNIT_HINT_SIZE 1024
 
 extern void unit_name_from_file(const char *config_path);
+extern void unit_name_use_pods(void);
 extern const char *unit_name(void);
 extern const char *unit_name_put(const char *hint, char *buffer, size_t size);
 

@@ -582,6 +582,7 @@ show_view(Ctl *ctl, const char *sql, bool is_explain)
 	const char *format = ctl->values[OPTION_FORMAT] != NULL ? ctl->values[OPTION_FORMAT] : "pretty";
 	bool is_data = strcmp(format, "json") == 0 || format[0] == 'y';
 	Query query = { .sql = sql, .reads_extension = true, .is_explain = is_explain };
+	Query superuser;
 	char *password = NULL;
 	int status = CTL_EXIT_OK;
 
@@ -589,9 +590,12 @@ show_view(Ctl *ctl, const char *sql, bool is_explain)
 		return CTL_EXIT_ERROR;
 	if (ctl->flags[OPTION_PASSWORD])
 		query.password = password = ctl_prompt_password();
+	choose_database(&query, ctl);
+	superuser = query;
 	if (query.user == NULL && getenv("PGUSER") == NULL)
 		choose_superuser(&query, ctl);
-	choose_database(&query, ctl);
+	else if (choose_superuser(&superuser, ctl))
+		query.second_choice = &superuser;
 	for (bool is_first = true; ctl_watch(ctl, is_first, true); is_first = false)
 	{
 		json_t *rows = json_array();

@@ -333,6 +333,8 @@ ctl_configure(Ctl *ctl)
 	if (status != CTL_EXIT_OK)
 		return status;
 
+	if (json_object_get(ctl->document, "kubernetes") != NULL)
+		unit_name_use_pods();
 	if (is_given(url) && (status = take_dcs_url(ctl, url)) != CTL_EXIT_OK)
 		return status;
 	if ((status = take_group(ctl)) != CTL_EXIT_OK || (status = take_layout(ctl)) != CTL_EXIT_OK)

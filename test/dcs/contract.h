@@ -289,6 +289,7 @@ test_any_key(DcsConfig *config)
 {
 	static const char *const keys[] = {
 		"backup",
+		"backup_owner",
 		"config",
 		"failover",
 		"failsafe",

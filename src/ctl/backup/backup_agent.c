@@ -273,6 +273,8 @@ check_repository(BackupAgent *agent)
 		printf("a restore from this node's configuration will need --repository: %s\n",
 			   error.message);
 	ok = examine_repository(agent, has_news, patch, &error);
+	/* afterwards, because an owner with an earlier pgbackrest.conf must still renew its file */
+	ok = pgbackrest_check_secrets(&agent->settings, &error) && ok;
 	if (!ok && strcmp(error.message, text_of(before, "message")) != 0)
 		ctl_fail("this member cannot use the backup repository: %s", error.message);
 	if (cluster_is_leader(session->facts.view, name))
@@ -315,6 +317,7 @@ prepare_stanza(BackupAgent *agent, Error *error)
 							   upgrade_stanza(agent, info, error)))))
 		return info;
 	json_decref(info);
+	(void) !pgbackrest_check_secrets(settings, error);
 	return NULL;
 }
 

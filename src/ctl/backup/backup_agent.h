@@ -13,9 +13,10 @@ typedef struct BackupAgent
 {
 	BackupSession *session;
 	Settings settings;
-	uint64_t system_id; /* of the cluster */
-	int percent;		/* as last published; -1 after that has failed */
-	bool is_owner;		/* the cluster may write to the repository, as of backup_owner_check() */
+	uint64_t system_id;	 /* of the cluster */
+	int percent;		 /* as last published; -1 after that has failed */
+	bool is_owner;		 /* the cluster may write to the repository, as of backup_owner_check() */
+	bool skips_receipts; /* one could not be stored; a backup does not wait for the DCS again */
 	int64_t renew_at_ms;
 	Error renewal; /* why the owner's file could not be written; no message = it was */
 } BackupAgent;

@@ -7,6 +7,7 @@
  *
  *     the file lists a running member        owner
  *     the cluster is known to be a copy      copy
+ *     only the addresses have changed        owner
  *     there is no file                       take over
  *     "backup enable --take-over" was run    take over
  *     the other site wrote it, earlier term  take over
@@ -15,7 +16,7 @@
  *     otherwise                              wait, and keep the WAL
  *
  * One renewal proves nothing, because it may be the last act of a primary that was demoted.
- * No clocks are compared, and nothing that a backup or the DCS contains makes a cluster the owner.
+ * No clocks are compared, and nothing that a backup contains makes a cluster the owner.
  *-------------------------------------------------------------------------
  */
 #include "ctl/backup/backup_agent.h"
@@ -28,13 +29,17 @@
 
 #include "base/clock.h"
 #include "base/file.h"
+#include "base/hash.h"
 #include "cluster/fields.h"
 #include "cluster/text.h"
+#include "ctl/agent.h"
+#include "ctl/store_update.h"
 #include "postgres/backup/backup_catalog.h"
 #include "ctl/backup/backup_isolation.h"
 #include "postgres/backup/repository_owner.h"
 
 #define RENEWALS_OF_LIVE_OWNER 2
+#define RECEIPT_KEY			   "backup_owner"
 
 /* Is a running member of this cluster in the owner's file? */
 bool
@@ -159,6 +164,79 @@ adopt_results(BackupAgent *agent, const json_t *record, Error *error)
 	return ok;
 }
 
+/*
+ * What the DCS key RECEIPT_KEY holds after this cluster has written "record": its serial, and a hash
+ * of where the DCS is.  A new reference.  NULL with the built-in DCS, which is in a disk snapshot.
+ */
+static json_t *
+receipt_for(const Settings *settings, const json_t *record)
+{
+	json_t *options;
+	uint64_t place;
+
+	if (strcmp(settings->dcs_driver, "raft") == 0)
+		return NULL;
+	options = json_loads(settings->dcs_options, 0, NULL);
+	place = hash_text(settings->base) + hash_text(text_of(options, "namespace"));
+	json_decref(options);
+	for (int i = 0; i < settings->n_dcs_hosts; i++)
+		place += hash_text(settings->dcs_hosts[i]);
+	return json_pack("{s:I, s:o}", "serial", (json_int_t) number_of(record, "serial"), "dcs",
+					 json_sprintf("%016" PRIx64, place));
+}
+
+/* If this fails, a change of all addresses before the next renewal costs the file's timeout. */
+static void
+store_receipt(BackupAgent *agent, const json_t *record)
+{
+	json_t *receipt = receipt_for(&agent->settings, record);
+	char *text = json_dumps(receipt, JSON_COMPACT);
+	Error ignored;
+
+	if (text != NULL && !agent->skips_receipts)
+	{
+		agent->skips_receipts =
+			store_set(agent->session->cluster->store, RECEIPT_KEY, text, &ignored) != DCS_DONE;
+		backup_wait(agent->session, 0);
+	}
+	free(text);
+	json_decref(receipt);
+}
+
+/*
+ * Is this the owner at new addresses, as after all pods were created again?  The file must list one
+ * of its nodes, and its DCS must know the last renewal.  Disk snapshots have the same node IDs, but
+ * their DCS is in another place or has missed the renewals since.
+ */
+static bool
+has_moved(const BackupAgent *agent, const json_t *record)
+{
+	const ClusterView *view = agent->session->facts.view;
+	json_t *members = json_object_get(record, "members");
+	json_t *expected = receipt_for(&agent->settings, record);
+	json_t *receipt = agent_get_key(agent->session->cluster->store, RECEIPT_KEY);
+	bool is_current = json_equal(receipt, expected);
+	const char *listed;
+	json_t *url;
+
+	json_decref(expected);
+	json_decref(receipt);
+	json_object_foreach(members, listed, url)
+	{
+		for (int i = 0; is_current && i < view->n_members; i++)
+		{
+			Member former = view->members[i];
+			char identity[REPOSITORY_IDENTITY_MAX];
+
+			snprintf(former.conn_url, sizeof(former.conn_url), "%s", text_of(members, listed));
+			if (former.node_id[0] != '\0' &&
+				strcmp(repository_identity(&former, identity), listed) == 0)
+				return true;
+		}
+	}
+	return false;
+}
+
 /* "record" is the present file, or NULL.  False: see agent->renewal. */
 static bool
 write_record(BackupAgent *agent, const json_t *record, json_t *found)
@@ -184,7 +262,10 @@ write_record(BackupAgent *agent, const json_t *record, json_t *found)
 		 repository_put(&agent->settings, repository_owner_path(&agent->settings, path), text,
 						&agent->renewal);
 	if (ok)
+	{
 		error_clear(&agent->renewal);
+		store_receipt(agent, next);
+	}
 	free(text);
 	json_decref(next);
 	json_decref(site);
@@ -334,7 +415,8 @@ backup_owner_check(BackupAgent *agent, Error *error)
 	ok = repository_owner_read(&agent->settings, &record, error);
 	if (ok)
 		agent->is_owner = false;
-	if (backup_owner_lists(record, facts->view))
+	if (backup_owner_lists(record, facts->view) ||
+		(is_leader && backup_role(facts) != BACKUP_ROLE_COPY && has_moved(agent, record)))
 		ok = renew(agent, record, is_leader, error);
 	else if (backup_role(facts) == BACKUP_ROLE_COPY)
 		ok = true;

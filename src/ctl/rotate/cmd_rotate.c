@@ -67,7 +67,7 @@ configuration_allows(Rotate *rotate)
 					  "Run this command on a member, as root or postgres.");
 	if (json_object_get(ctl->document, "kubernetes") != NULL)
 		return refuse(rotate, "in Kubernetes, because a pod does not keep its files",
-					  "There is no tested procedure for changing them by hand either.");
+					  "See docs/reference/kubernetes.md#changing-passwords.");
 	if (ctl->is_citus)
 		return refuse(rotate, "of a Citus cluster, because the other groups would not get them",
 					  MANUAL_HINT);

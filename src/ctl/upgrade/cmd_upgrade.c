@@ -312,6 +312,10 @@ prepare_back(const Request *request)
 static bool
 prepare_finish(const Request *request)
 {
+	const char *success = request->upgraded != NULL
+							  ? "the upgrade is finished"
+							  : "there was no upgrade to finish, and the version is unchanged";
+
 	if (!admit_sites(request, SITE_NEED_REPORT) || !is_cluster_ready(request) ||
 		!add_members(request, request->upgraded))
 		return false;
@@ -321,7 +325,7 @@ prepare_finish(const Request *request)
 	return json_object_update_new(request->fields,
 								  json_pack("{s:s, s:s}", "phase",
 											has_sites(request) ? "site-finish" : "finish",
-											"success", "the upgrade is finished")) == 0;
+											"success", success)) == 0;
 }
 
 /* "back" can replace an upgrade that is stuck after its commit point.  That has this ID. */

@@ -117,6 +117,41 @@ print_configuration(FILE *out, const Settings *settings, Error *error)
 		   (!backup_is_encrypted(section) || print_passphrase(out, settings, error));
 }
 
+/*
+ * Can this member decrypt the secrets of the section "backup"?  If not, its pgbackrest.conf is
+ * missing or outdated.  "error" is changed only if the result is false.
+ */
+bool
+pgbackrest_check_secrets(const Settings *settings, Error *error)
+{
+	static const char *const names[] = { "credentials", "cipher_pass" };
+	const json_t *section = backup_section(settings);
+	const bool is_needed[] = { backup_needs_access_key(section), backup_is_encrypted(section) };
+
+	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+	{
+		Error ignored;
+		char *plain;
+
+		if (!is_needed[i])
+			continue;
+		plain = secret_unseal(settings->document, text_of(section, names[i]), &ignored);
+		if (plain == NULL)
+		{
+			error_set(error,
+					  "could not decrypt backup.%s: the password or key that protects it has "
+					  "changed or is missing",
+					  names[i]);
+			error_hint(error,
+					   "Repeat \"patroni_ctl backup enable --repository\" with the access key and "
+					   "the passphrase, or put the former password back into the configuration.");
+			return false;
+		}
+		secret_free(plain);
+	}
+	return true;
+}
+
 /* Its parent may be /tmp. */
 static bool
 make_private_directory(const char *path, Error *error)

@@ -22,6 +22,7 @@ typedef struct PgBackRestWatch
 	void *context;
 } PgBackRestWatch;
 
+extern bool pgbackrest_check_secrets(const Settings *settings, Error *error) MUST_CHECK;
 extern bool pgbackrest_configure(const Settings *settings, Error *error) MUST_CHECK;
 extern bool pgbackrest_check_host(const Settings *settings, Error *error) MUST_CHECK;
 extern bool pgbackrest_run(const Settings *settings, const char *const *words,

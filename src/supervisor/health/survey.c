@@ -23,6 +23,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/unit_name.h"
 #include "cluster/roster.h"
 #include "cluster/text.h"
 #include "cluster/verdict_limits.h"
@@ -418,10 +419,12 @@ compute_verdict(Survey *survey)
 		.maximum_lag = settings->maximum_lag_on_failover,
 		.can_take_over = ha_can_take_over,
 	};
-	json_t *verdict = unit_hints_apply(verdict_of(&facts));
+	json_t *verdict = verdict_of(&facts);
 
 	json_decref(facts.backup);
-	return verdict;
+	if (strcmp(settings->dcs_driver, "kubernetes") == 0)
+		unit_name_use_pods();
+	return unit_hints_apply(verdict);
 }
 
 /* The sites' positions change with each report, which is no reason to ask more often. */

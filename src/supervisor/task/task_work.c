@@ -110,6 +110,26 @@ refuse_manual_recovery(TaskWork *work)
 }
 
 /*
+ * The server refuses a data directory that its group can write or that others can access
+ * (checkDataDir() in miscinit.c).  With fsGroup, Kubernetes sets such a mode for each new pod.
+ */
+static void
+restrict_data_directory(const char *dir)
+{
+	struct stat status;
+	Error error;
+
+	if (stat(dir, &status) != 0 || (status.st_mode & (S_IWGRP | S_IRWXO)) == 0 ||
+		!directory_has(dir, "PG_VERSION"))
+		return;
+	if (task_place_set_mode(dir, &error))
+		task_report("L1 changed the mode of data directory \"%s\" from %04o to 0700", dir,
+					(unsigned) status.st_mode & 07777);
+	else
+		task_warn(&error);
+}
+
+/*
  * A standby must not take a timeline for its own of which it has no WAL, and
  * must find the way to those of which it has.
  */
@@ -285,6 +305,7 @@ task_work(const TaskRequest *request, const Settings *settings, char *const *pos
 	if (request->task != HA_TASK_START_PRIMARY && request->task != HA_TASK_START_STANDBY)
 		prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0);
 	refuse_manual_recovery(&work);
+	restrict_data_directory(settings->data_dir);
 	switch (request->task)
 	{
 		case HA_TASK_INITDB:
