@@ -1,7 +1,8 @@
-# A cluster of three on Kubernetes, with the image of examples/Containerfile.  See docs/reference/external-dcs.md.
+# A cluster of three on Kubernetes, with the image of examples/Containerfile.  See docs/reference/kubernetes.md.
 #   kubectl create secret generic batman --from-literal=PATRONI_SUPERUSER_PASSWORD=... \
 #       --from-literal=PATRONI_REPLICATION_PASSWORD=... --from-literal=PATRONI_RESTAPI_PASSWORD=...
 #   kubectl apply -f kubernetes.yml
+# For TLS, create the Secret batman-tls, and remove the marks "#tls1" and "#tls2": see docs/reference/kubernetes.md#tls.
 apiVersion: v1
 kind: ServiceAccount
 metadata: {name: batman}
@@ -38,6 +39,14 @@ spec:
   selector: {application: patroni, cluster-name: batman, role: replica}
   ports: [{port: 5432}]
 ---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: {name: batman}
+spec:
+  maxUnavailable: 1                   # the primary and its synchronous standby must not stop together
+  selector:
+    matchLabels: {application: patroni, cluster-name: batman}
+---
 apiVersion: v1
 kind: ConfigMap
 metadata: {name: batman-file}
@@ -48,17 +57,31 @@ data:
       labels: {application: patroni}
     restapi:
       listen: 0.0.0.0:8008
+      #tls1 certfile: /etc/tls/tls.crt
+      #tls1 keyfile: /etc/tls/tls.key
+      #tls1 plain_http_checks: true
+    # With a certfile, "insecure" skips only the check of the pod's address.  The CA is verified.
+    #tls1 ctl: {cacert: /etc/tls/ca.crt, certfile: /etc/tls/tls.crt, keyfile: /etc/tls/tls.key, insecure: true}
     bootstrap:
       dcs:
         synchronous_mode: true
-        postgresql: {use_pg_rewind: true}
+        failsafe_mode: true             # the primary stays writable while the API server is down
+        keep_logical_slots: true
+        postgresql:
+          use_pg_rewind: true
+          parameters: {wal_level: logical, shared_buffers: 512MB}
       initdb: [encoding: UTF8, data-checksums]
     postgresql:
       listen: 0.0.0.0:5432
       data_dir: /var/lib/postgresql/volume/data
-      pgpass: /tmp/pgpass
+      pgpass: /var/lib/postgresql/volume/pgpass   # private copies and verifications use this directory
+      #tls1 parameters: {ssl: "on", ssl_cert_file: /etc/tls/tls.crt, ssl_key_file: /etc/tls/tls.key}
+      #tls2 authentication:
+      #tls2   superuser: {sslmode: verify-ca, sslrootcert: /etc/tls/ca.crt}
+      #tls2   replication: {sslmode: verify-ca, sslrootcert: /etc/tls/ca.crt}
       pg_hba:
         - local all all peer map=pod
+        #tls2 - hostnossl all,replication all all reject
         - host all,replication all all scram-sha-256
       pg_ident:
         - pod /.* postgres              # whichever user the container runs as
@@ -70,6 +93,7 @@ spec:
   replicas: 3
   serviceName: batman
   podManagementPolicy: Parallel       # after an outage any of them may be the one that can lead
+  minReadySeconds: 15                 # a rollout waits until the restarted pod can be promoted
   selector:
     matchLabels: {application: patroni, cluster-name: batman}
   template:
@@ -99,17 +123,23 @@ spec:
             - {name: PATRONI_SUPERUSER_USERNAME, value: postgres}
             - {name: PATRONI_REPLICATION_USERNAME, value: replicator}
             - {name: PGUSER, value: postgres}
-          readinessProbe: {httpGet: {path: /readiness, port: 8008}, periodSeconds: 2}
+          # There is no CPU limit, because throttling also delays the renewal of the leader lock.
+          resources: {requests: {cpu: 500m, memory: 2Gi}, limits: {memory: 2Gi}}
+          readinessProbe: {httpGet: {path: /readiness, port: 8008}, periodSeconds: 2, timeoutSeconds: 5}
+          # A failover does not depend on this probe, which only restarts a supervisor that hangs.
+          livenessProbe: {httpGet: {path: /liveness, port: 8008}, periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 12}
           volumeMounts:
             - {name: data, mountPath: /var/lib/postgresql/volume}
             - {name: file, mountPath: /etc/patroni_bgw}
             - {name: memory, mountPath: /dev/shm}
             - {name: socket, mountPath: /run/postgresql}
+            - {name: tls, mountPath: /etc/tls}
             - {name: tmp, mountPath: /tmp}
       volumes:
         - {name: file, configMap: {name: batman-file}}
         - {name: memory, emptyDir: {medium: Memory}}
         - {name: socket, emptyDir: {}}
+        - {name: tls, secret: {secretName: batman-tls, optional: true, defaultMode: 0440}}
         - {name: tmp, emptyDir: {}}
   volumeClaimTemplates:
     - metadata: {name: data}
