@@ -188,42 +188,38 @@ is_to_remove(const ClusterKey *key, bool keeps_config)
 	return key->value != NULL && !(keeps_config && strcmp(key->name, "config") == 0);
 }
 
+/* Delete each key but the leader's once.  Running members write theirs again without end. */
+static bool
+remove_present_keys(Store *store, bool keeps_config, Error *error)
+{
+	json_t *names = json_array();
+	ClusterKey key;
+	bool ok = true;
+
+	for (int i = 0; ok && store_key(store, i, &key); i++)
+		if (is_to_remove(&key, keeps_config) && strcmp(key.name, "leader") != 0)
+			ok = json_array_append_new(names, json_string_nocheck(key.name)) == 0 ||
+				 error_set(error, "out of memory");
+	for (size_t i = 0; ok && i < json_array_size(names); i++)
+		ok = store_write(store, DCS_DELETE, json_string_value(json_array_get(names, i)), NULL, 0,
+						 error) == DCS_DONE;
+	json_decref(names);
+	return ok;
+}
+
 /* Delete all keys, the leader's last, so that no member begins anew.  False: it was reported. */
 bool
 cluster_remove_keys(CtlCluster *cluster, bool keeps_config)
 {
-	char *names[CLUSTER_MEMBERS_MAX * 2];
 	Error error;
 
 	for (int round = 0; round < REMOVE_ROUNDS_MAX; round++)
 	{
 		bool is_empty = true;
 		ClusterKey key;
-		int n;
 
-		do
-		{
-			n = 0;
-			for (int i = 0;
-				 n < (int) (sizeof(names) / sizeof(names[0])) && store_key(cluster->store, i, &key);
-				 i++)
-				if (is_to_remove(&key, keeps_config) && strcmp(key.name, "leader") != 0 &&
-					(names[n] = strdup(key.name)) != NULL)
-					n++;
-			for (int i = 0; i < n; i++)
-			{
-				DcsOutcome outcome =
-					store_write(cluster->store, DCS_DELETE, names[i], NULL, 0, &error);
-
-				free(names[i]);
-				if (outcome == DCS_DONE)
-					continue;
-				while (++i < n)
-					free(names[i]);
-				ctl_fail("could not remove all keys: %s", error.message);
-				return false;
-			}
-		} while (n > 0);
+		if (!remove_present_keys(cluster->store, keeps_config, &error))
+			return ctl_refuse("could not remove all keys: %s", error.message);
 		if (cluster->groups[0].view.leader[0] != '\0' &&
 			store_write(cluster->store, DCS_RELEASE_LEADER, "leader", cluster->groups[0].view.leader, 0,
 						&error) == DCS_UNKNOWN)
