@@ -33,6 +33,7 @@ soon() {
 	done
 }
 
+# The servers and the nodes have sessions of their own.  Otherwise Linux schedules them all as one task (sched(7), autogroup).
 start_control_plane() {
 	ip link set lo up
 	ip link add bridge up address 02:00:00:00:00:fe type bridge
@@ -46,14 +47,14 @@ start_control_plane() {
 		clusters: [{name: test, cluster: {server: "https://10.0.0.254:6443", certificate-authority: $work/api.crt}}]
 		users: [{name: test, user: {token: test}}]
 	END
-	etcd --data-dir etcd > etcd.log 2>&1 &
-	kube-apiserver --etcd-servers=http://127.0.0.1:2379 --advertise-address=10.0.0.254 --service-cluster-ip-range=10.96.0.0/24 \
+	setsid etcd --data-dir etcd > etcd.log 2>&1 &
+	setsid kube-apiserver --etcd-servers=http://127.0.0.1:2379 --advertise-address=10.0.0.254 --service-cluster-ip-range=10.96.0.0/24 \
 		--authorization-mode=RBAC --token-auth-file=users --tls-cert-file=api.crt --tls-private-key-file=api.key \
 		--service-account-issuer=test --service-account-key-file=api.crt --service-account-signing-key-file=api.key \
 		--kubelet-preferred-address-types=InternalIP > api.log 2>&1 &
 	api_pid=$!
 	soon kubectl get --raw /readyz
-	kube-controller-manager --kubeconfig=kubeconfig --leader-elect=false --secure-port=0 --root-ca-file=api.crt \
+	setsid kube-controller-manager --kubeconfig=kubeconfig --leader-elect=false --secure-port=0 --root-ca-file=api.crt \
 		--flex-volume-plugin-dir="$work/plugins" > controllers.log 2>&1 &
 	kube-scheduler --kubeconfig=kubeconfig --leader-elect=false --secure-port=0 > scheduler.log 2>&1 &
 }
@@ -127,7 +128,7 @@ run_node() {
 }
 
 boot() {
-	unshare --mount --net --ipc --uts --pid --mount-proc --fork --kill-child "$script" "$work/.." node "$1" \
+	setsid unshare --mount --net --ipc --uts --pid --mount-proc --fork --kill-child "$script" "$work/.." node "$1" \
 		3< /proc/self/ns/net > "node$1.log" 2>&1 &
 	node_pids[$1]=$!
 	disown
@@ -284,7 +285,7 @@ rolling_restart() { ctl restart batman --rolling --force; }
 proxy_by_platform() {
 	local service
 	service=$(kubectl get service batman-replicas -o 'jsonpath={.spec.clusterIP}')
-	if ctl proxy add haproxy 10.0.0.254; then give_up 'proxy add is not refused'; fi
+	if ctl proxy add haproxy 10.0.0.254 --local; then give_up 'proxy add is not refused'; fi
 	grep -q 'by hand' said
 	[ "$(sql 'SELECT pg_is_in_recovery()')" = t ]
 }
