@@ -24,6 +24,9 @@ my $leader = $cluster->settle;
 
 test_contract($cluster, 'keys');
 
+like(ctl($leader, qw(edit-config --force --set backup.options.compress-level=1)), qr/^0 /, 'a change that the members try first is stored');
+$cluster->settle;
+
 my $began = $leader->sql('SELECT now()');
 like(ctl($leader, qw(restart --rolling --force), $cluster->{scope}), qr/^0 /, 'a rolling restart succeeds');
 is($_->sql("SELECT pg_postmaster_start_time() > '$began'"), 't', "$_->{name} was restarted") for $cluster->nodes;

@@ -68,12 +68,22 @@ store_set(Store *store, const char *name, const char *text, Error *error)
 	return store_update(store, name, edit_set, text, error);
 }
 
+typedef struct Swap
+{
+	const char *value;
+	uint64_t version;
+	char *seen; /* another version is accepted if it has this value; NULL = none is */
+} Swap;
+
 static EditResult
 edit_swap(const EditedKey *key, const void *context, char **text, Error *error)
 {
-	const ClusterKey *wanted = context;
+	const Swap *wanted = context;
+	bool is_unchanged = key->version == wanted->version ||
+						(wanted->seen != NULL && key->value != NULL && key->unanswered == NULL &&
+						 strcmp(key->value, wanted->seen) == 0);
 
-	if (key->version != wanted->version && (key->value != NULL || wanted->value != NULL))
+	if (!is_unchanged && (key->value != NULL || wanted->value != NULL))
 		return refuse(error, "it was changed concurrently");
 	return put_text(wanted->value, text);
 }
@@ -81,12 +91,22 @@ edit_swap(const EditedKey *key, const void *context, char **text, Error *error)
 /*
  * As store_set(), provided that the key still has this version, where 0 means absent.  This is for
  * a decision that cannot be repeated in an edit, such as one that the operator has confirmed.
+ *
+ * The configuration need only have the same value.  On Kubernetes, its version also changes with
+ * the other keys of its object, such as "backup".
  */
 DcsOutcome
 store_swap(Store *store, const char *name, const char *text, uint64_t version, Error *error)
 {
-	return store_update(store, name, edit_swap, &(ClusterKey){ .value = text, .version = version },
-						error);
+	ClusterKey key = store_find(store, name);
+	Swap swap = { .value = text, .version = version };
+	DcsOutcome outcome;
+
+	if (strcmp(name, "config") == 0 && key.value != NULL && key.version == version)
+		swap.seen = strdup(key.value);
+	outcome = store_update(store, name, edit_swap, &swap, error);
+	free(swap.seen);
+	return outcome;
 }
 
 /* As store_swap().  A value of NULL is reported as a lack of memory. */

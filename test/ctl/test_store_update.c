@@ -412,6 +412,19 @@ test_configuration_stays_valid(void **state)
 	expect(NO_FAULT, NULL, DCS_LOST_RACE, 0);
 }
 
+static void
+test_configuration_with_new_version_only(void **state)
+{
+	static const Row config = { "edit_swap", run_config, "config", "{}", .shows = "'ttl':40" };
+	static const Row other = { "edit_swap", run_swap, "sites", "{}", .shows = "'own':1" };
+
+	(void) state;
+	row = &config;
+	expect(LOST_RACE, "{}", DCS_DONE, 1);
+	row = &other;
+	expect(LOST_RACE, "{}", DCS_LOST_RACE, 0);
+}
+
 int
 main(void)
 {
@@ -419,6 +432,7 @@ main(void)
 		cmocka_unit_test(test_lost_race),
 		cmocka_unit_test(test_lost_reply),
 		cmocka_unit_test(test_gives_up),
+		cmocka_unit_test(test_configuration_with_new_version_only),
 		cmocka_unit_test(test_operation_begins_once),
 		cmocka_unit_test(test_configuration_stays_valid),
 	};
