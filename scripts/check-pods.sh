@@ -1,6 +1,6 @@
 #!/bin/bash
 # check-pods.sh DIR: run examples/kubernetes.yml on three nodes of Kubernetes, and follow docs/reference/kubernetes.md
-# under a writer and a logical consumer.  This is the column for Kubernetes in t/lib/Life/Table.pm, which names the steps.
+# under a writer and a logical consumer.  The steps are named as in t/lib/Life/Table.pm.
 # DIR has the images patroni-bgw.tar and pause.tar; scripts/check-image.sh creates them.  Needs root.
 #
 # Each node is a kubelet, kube-proxy and containerd in namespaces of their own.  They reach only each other and the
