@@ -17,7 +17,7 @@ my $table = Soak::Application::Judge::parse_table($page);
 sub refusal { my ($text) = @_; return eval { Soak::Application::Judge::parse_table($text); '' } // $@; }
 
 is($table->{'Unlogged tables'}{Switchover}, 'emptied', 'a cell is read without its emphasis');
-is($table->{'Logical slots'}{'Low disk space'}, 'kept', 'and without its note');
+is($table->{'Logical slots'}{'Low disk space'}, 'kept', 'and without its condition');
 like(refusal($page =~ s/^(\| Commits .*\n)/$1| Cursors | kept | kept | kept | kept | kept |\n/mr), qr/rows that are tested/, 'a row that nothing tests');
 like(refusal($page =~ s/^\| Commits .*\n//mr), qr/rows that are tested/, 'a row that is tested but not documented');
 like(refusal($page =~ s/\| Crash \|/| Upgrade |/r), qr/columns that are tested/, 'another column');

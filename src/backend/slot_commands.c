@@ -11,6 +11,9 @@
  *  - DROP_REPLICATION_SLOT: the slot is gone, the client hears that it is gone
  *    here only.
  *
+ * With a lease, these answers pass slot_gate.c.  On a standby, START_REPLICATION
+ * is refused for the copy of a logical slot.
+ *
  * Temporary slots end with their connection and are of no concern: a base
  * backup makes one.
  *-------------------------------------------------------------------------
@@ -26,9 +29,12 @@
 #include "tcop/tcopprot.h"
 
 #include "backend/fence.h"
+#include "backend/slot_gate.h"
+#include "backend/slot_mark.h"
 
 #define MESSAGE_ROW_DESCRIPTION 'T'
 #define MESSAGE_COMMAND_DONE	'C'
+#define MESSAGE_COPY_BOTH		'W'
 #define CREATE_SLOT				"CREATE_REPLICATION_SLOT"
 #define DROP_SLOT				"DROP_REPLICATION_SLOT"
 
@@ -68,13 +74,24 @@ take_back_slot(void)
 static int
 put_message(char type, const char *text, size_t length)
 {
-	if ((type == MESSAGE_ROW_DESCRIPTION || type == MESSAGE_COMMAND_DONE) && fence_is_closed() &&
-		!RecoveryInProgress())
+	bool is_created = tells_of_new_slot(type);
+	bool is_dropped = type == MESSAGE_COMMAND_DONE && length == sizeof(DROP_SLOT) &&
+					  memcmp(text, DROP_SLOT, length) == 0;
+
+	if (type == MESSAGE_COPY_BOTH && MyReplicationSlot != NULL && SlotIsLogical(MyReplicationSlot))
+		slot_mark_refuse_copy(NameStr(MyReplicationSlot->data.name));
+	if (is_created && SlotIsLogical(MyReplicationSlot) && !fence_is_closed())
 	{
-		if (tells_of_new_slot(type))
+		slot_gate_defer_creation();
+		slot_gate_pass();
+	}
+	else if (is_dropped)
+		slot_gate_pass();
+	if ((is_created || is_dropped) && fence_is_closed() && !RecoveryInProgress())
+	{
+		if (is_created)
 			take_back_slot();
-		else if (type == MESSAGE_COMMAND_DONE && length == sizeof(DROP_SLOT) &&
-				 memcmp(text, DROP_SLOT, length) == 0)
+		else
 			fence_refuse("drop a replication slot of the cluster, only that of this server");
 	}
 	return next_methods->putmessage(type, text, length);

@@ -44,6 +44,8 @@
 
 #include "backend/consumer_hold.h"
 #include "backend/next_primary.h"
+#include "backend/slot_gate.h"
+#include "backend/slot_mark.h"
 
 /* Of the functions that return changes: name of the slot, up to which position, ... */
 #define ARGUMENT_SLOT	   0
@@ -52,9 +54,12 @@
 
 static object_access_hook_type previous_access_hook;
 static ExecutorStart_hook_type previous_executor_hook;
+static ExecutorEnd_hook_type previous_end_hook;
 
 /* Calls that are being prepared and were not found in a state yet. */
 static int n_calls;
+
+static bool changes_slots; /* this statement may have created or dropped a logical slot */
 
 static PGFunction
 function_of(Oid function)
@@ -112,6 +117,8 @@ give_changes(FunctionCallInfo call)
 	NullableDatum *upto = &call->args[ARGUMENT_UPTO];
 	XLogRecPtr limit;
 
+	if (!call->args[ARGUMENT_SLOT].isnull)
+		slot_mark_refuse_copy(NameStr(*DatumGetName(call->args[ARGUMENT_SLOT].value)));
 	if (has != NEXT_PRIMARY_HAS_ALL && !call->args[ARGUMENT_SLOT].isnull)
 	{
 		limit =
@@ -193,6 +200,26 @@ access_object(ObjectAccessType access, Oid class, Oid object, int part, void *ar
 		wait_for_next_primary();
 	else if (function_of(object) != NULL)
 		n_calls++;
+	else if (object == F_PG_CREATE_LOGICAL_REPLICATION_SLOT ||
+			 object == F_PG_DROP_REPLICATION_SLOT ||
+			 object == F_PG_COPY_LOGICAL_REPLICATION_SLOT_NAME_NAME ||
+			 object == F_PG_COPY_LOGICAL_REPLICATION_SLOT_NAME_NAME_BOOL ||
+			 object == F_PG_COPY_LOGICAL_REPLICATION_SLOT_NAME_NAME_BOOL_NAME)
+		changes_slots = true;
+}
+
+/* Slots are not transactional, so the wait of slot_gate.c belongs to the statement. */
+static void
+end_executor(QueryDesc *query)
+{
+	if (previous_end_hook)
+		previous_end_hook(query);
+	else
+		standard_ExecutorEnd(query);
+	if (!changes_slots)
+		return;
+	changes_slots = false;
+	slot_gate_pass();
 }
 
 /* Watch for the functions; for walsender_init() in the postmaster. */
@@ -203,4 +230,6 @@ slot_functions_init(void)
 	object_access_hook = access_object;
 	previous_executor_hook = ExecutorStart_hook;
 	ExecutorStart_hook = start_executor;
+	previous_end_hook = ExecutorEnd_hook;
+	ExecutorEnd_hook = end_executor;
 }

@@ -73,6 +73,8 @@ typedef struct SlotShare
 extern bool slot_keeper_is_due(int64 now_ms);
 extern void slot_keeper_make_next(int64 now_ms);
 
+extern bool slot_keeper_is_awaited(void);
+
 /* slot_native.c: has the copier something to do, whatever is configured? */
 extern bool slot_native_waits(void);
 

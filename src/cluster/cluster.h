@@ -169,7 +169,11 @@ typedef struct ClusterSlot
 	Lsn			lsn;
 	ClusterSlotKind kind; /* ours */
 	bool is_lost;		  /* ours: its consumer cannot continue on the leader */
+	int64_t generation;	  /* ours: see SlotMark; 0 = not known */
 } ClusterSlot;
+
+/* The position of a slot that was left behind by a restore, an upgrade or a change of the site. */
+#define CLUSTER_SLOT_NO_LSN 1
 
 typedef struct ClusterStatus
 {
@@ -177,6 +181,7 @@ typedef struct ClusterStatus
 	Lsn			optime;				/* the leader's last known position */
 	ClusterSlot *slots;				/* owned */
 	int			n_slots;
+	char slots_data_id[CLUSTER_DATA_ID_MAX]; /* ours: the directory that had the users' slots */
 	char	   *retain_slots_json;	/* owned; NULL = absent */
 	char		current_site[CLUSTER_SITE_MAX];	/* of the leader that wrote it; "" = none */
 	bool		is_final;			/* ours: the leader has stopped, and no commit follows optime */
@@ -402,6 +407,7 @@ extern const char *sync_data_id(const SyncState *sync, const char *name, char id
 extern bool sync_means_other_data(const SyncState *sync, const char *name, const char *data_id);
 extern bool sync_member_is_replaced(const ClusterView *view, const char *name);
 extern void status_from_text(ClusterStatus *status, const char *text);
+extern bool status_without_positions(const char *text, char **result);
 extern char *status_to_text(const ClusterStatus *status);
 extern char *history_to_text(const TimelineHistory *history, int n_history);
 extern char *history_to_key(const TimelineHistory *history, int n_history, int *n_written);

@@ -35,6 +35,8 @@ static const Field lease_fields[] = {
 	FIELD(SiteLease, host),
 	FIELD(SiteLease, port),
 	FIELD(SiteLease, has_slot),
+	FIELD(SiteLease, n_user_slots),
+	FIELD(SiteLease, user_slots),
 	FIELD(SiteLease, system_identifier),
 	FIELD(SiteLease, next_identifier),
 	MARK_FIELDS(SiteLease),

@@ -91,6 +91,8 @@ typedef struct SiteLease
 	char host[SITE_HOSTS_MAX]; /* how the other site reaches the primary */
 	char port[SITE_PORTS_MAX];
 	bool has_slot;				/* SITE_LINK_NAME is kept there */
+	int n_user_slots;			/* which a change of the site loses */
+	char user_slots[1024];		/* as many of their names as fit, separated by spaces */
 	uint64_t system_identifier; /* 0 = the cluster is being created */
 	uint64_t next_identifier;	/* the holder may replace it by this one; 0 = none */
 	SiteMark mark;

@@ -66,6 +66,7 @@ read_user_slots(ClusterStatus *status, const json_t *user_slots)
 			continue;
 		slot->kind = (ClusterSlotKind) kind;
 		slot->is_lost = json_is_true(json_object_get(entry, "lost"));
+		slot->generation = json_integer_value(json_object_get(entry, "generation"));
 	}
 }
 
@@ -84,9 +85,12 @@ put_user_slots(json_t *object, const ClusterStatus *status)
 		ok = (json_object_get(object, "user_slots") != NULL ||
 			  cluster_json_put(object, "user_slots", json_pack("{}"))) &&
 			 cluster_json_put(json_object_get(object, "user_slots"), slot->name,
-							  json_pack("{s:s, s:o*}", "kind", slot_kinds[slot->kind], "lost",
-										slot->is_lost ? json_true() : NULL));
+							  json_pack("{s:s, s:o*, s:o*}", "kind", slot_kinds[slot->kind], "lost",
+										slot->is_lost ? json_true() : NULL, "generation",
+										slot->generation ? json_integer(slot->generation) : NULL));
 	}
+	if (ok && json_object_get(object, "user_slots") != NULL && status->slots_data_id[0] != '\0')
+		ok = cluster_json_put(object, "slots_data_id", cluster_json_text(status->slots_data_id));
 	return ok;
 }
 
@@ -139,6 +143,8 @@ status_read(ClusterStatus *status, const char *text)
 		is_read = unwrap(document, "slots", &slots) && unwrap(document, "retain_slots", &retain_slots) &&
 			read_slots(&fresh, slots) && read_retain_slots(&fresh, retain_slots);
 		read_user_slots(&fresh, json_object_get(document, "user_slots"));
+		cluster_json_get_text(document, "slots_data_id", fresh.slots_data_id,
+							  sizeof(fresh.slots_data_id));
 	}
 	else if (cluster_json_integer(document, &optime) && optime > 0)
 		fresh.optime = (Lsn) optime;
@@ -163,6 +169,32 @@ status_from_text(ClusterStatus *status, const char *text)
 {
 	if (!status_read(status, text))
 		status_read(status, "");
+}
+
+/*
+ * The value of the key after the cluster's data has been replaced: only the names of the users'
+ * slots remain, so that the next leader reports those that it lacks.  *result is malloc'ed, or NULL
+ * if there are none.  False: no memory.
+ */
+bool
+status_without_positions(const char *text, char **result)
+{
+	ClusterStatus old = { 0 };
+	bool ok = status_read(&old, text);
+	ClusterStatus fresh = { .slots = old.slots };
+
+	for (int i = 0; i < old.n_slots; i++)
+	{
+		ClusterSlot slot = { .lsn = CLUSTER_SLOT_NO_LSN, .kind = old.slots[i].kind };
+
+		memcpy(slot.name, old.slots[i].name, sizeof(slot.name));
+		if (slot.kind != CLUSTER_SLOT_OTHER)
+			fresh.slots[fresh.n_slots++] = slot;
+	}
+	*result = fresh.n_slots > 0 ? status_to_text(&fresh) : NULL;
+	free(old.slots);
+	free(old.retain_slots_json);
+	return ok && (fresh.n_slots == 0 || *result != NULL);
 }
 
 /* The value of the key; what is not known is left out. */

@@ -479,6 +479,16 @@ do_switchover(Plan *plan)
 		return fail(plan, "the switchover failed: %s",
 					view->failover.refused[0] != '\0' ? view->failover.refused
 													  : "the request was deleted");
+	for (size_t i = 0; member_at(plan, i) != NULL; i++)
+	{
+		const char *name = member_at(plan, i);
+		const char *slot = text_of(own_status_of(plan, name), "missing_slot");
+
+		if (slot[0] != '\0' && view->has_leader && !cluster_is_leader(view, name) &&
+			ha_could_lead(cluster_find_member(view, name)))
+			return wait_for(plan, "the switchover from \"%s\"; \"%s\" lacks replication slot %s",
+							leader_of(plan), name, slot);
+	}
 	return wait_for(plan, "the switchover from \"%s\"", leader_of(plan));
 }
 

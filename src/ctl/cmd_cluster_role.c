@@ -14,6 +14,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cluster/text.h"
 #include "ctl/site/other_site.h"
 #include "ctl/site/witness.h"
 
@@ -340,6 +341,23 @@ has_changed_role(Ctl *ctl, bool is_demotion)
 	return has_changed;
 }
 
+static void
+warn_of_slots(const CtlGroup *group)
+{
+	for (int i = 0; i < group->view.status.n_slots; i++)
+	{
+		const ClusterSlot *slot = &group->view.status.slots[i];
+		const json_t *declared =
+			json_object_get(json_object_get(group->config, "slots"), slot->name);
+
+		if (!slot->is_lost &&
+			(slot->kind == CLUSTER_SLOT_KEPT || strcmp(text_of(declared, "type"), "logical") == 0))
+			ctl_warn("logical replication slot \"%s\" will be dropped, and its consumer must be "
+					 "set up again",
+					 slot->name);
+	}
+}
+
 /* Is the change possible, and does the operator want it?  If not, the reason has been printed. */
 static bool
 may_change(Ctl *ctl, const CtlCluster *cluster, const json_t *body, bool is_demotion,
@@ -367,6 +385,8 @@ may_change(Ctl *ctl, const CtlCluster *cluster, const json_t *body, bool is_demo
 	if (is_ours && is_valid(body) && !check_other_site(ctl, cluster, is_demotion, change))
 		return false;
 	members_print(ctl, cluster, "pretty", false);
+	if (is_demotion)
+		warn_of_slots(group);
 	return ctl->flags[OPTION_FORCE] ||
 		   ctl_confirm("Are you sure you want to %s %s cluster%s?",
 					   is_demotion ? "demote" : "promote", cluster->name,

@@ -94,6 +94,7 @@ typedef struct HaSettings
 	int64_t		maximum_lag_on_syncnode;	/* bytes, <= 0 off */
 	bool		use_slots;
 	bool keep_logical_slots;
+	bool is_citus;
 	int64_t		member_slots_ttl_ms;
 	bool		use_pg_rewind;
 	bool		remove_data_directory_on_rewind_failure;
@@ -169,6 +170,30 @@ typedef enum HaArchiveReplay
 	HA_ARCHIVE_REPLAYED,
 } HaArchiveReplay;
 
+/* Where a logical slot comes from.  slot_role.c has the transitions. */
+typedef enum SlotOrigin
+{
+	SLOT_ORIGIN_UNKNOWN,
+	SLOT_ORIGIN_LOCAL,	 /* its consumer uses it on this server only */
+	SLOT_ORIGIN_PRIMARY, /* its consumer follows the primary, which this server is or was last */
+	SLOT_ORIGIN_COPY,	 /* it represents such a slot of another member */
+} SlotOrigin;
+
+/* The evidence that is stored with a logical slot, and is dropped with it. */
+typedef struct SlotMark
+{
+	SlotOrigin origin;
+	int64_t generation; /* higher than that of an earlier slot of this name; 0 = not known */
+} SlotMark;
+
+/* Every slot has one of these; see slot_role(). */
+typedef enum SlotRole
+{
+	SLOT_ROLE_USER,	   /* a consumer outside the cluster depends on it */
+	SLOT_ROLE_COPY,	   /* of such a slot on the leader */
+	SLOT_ROLE_CLUSTER, /* the cluster can rebuild what depends on it */
+} SlotRole;
+
 /* A replication slot. */
 typedef struct HaSlot
 {
@@ -184,6 +209,7 @@ typedef struct HaSlot
 	char		database[64];		/* logical; "" = not known */
 	char		plugin[64];
 	char		problem[96];		/* why this copy of a logical slot is not safe yet */
+	SlotMark mark;
 } HaSlot;
 
 /* A connected walsender. */
@@ -719,6 +745,7 @@ typedef struct HaSlotReport
 	char		name[64];
 	bool		is_logical;
 	const char *kind;						/* as in the view patroni.slot */
+	SlotRole role;							/* if it exists */
 	char		member[CLUSTER_NAME_MAX];	/* "" = none */
 	char		database[64];
 	char		plugin[64];

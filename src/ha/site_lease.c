@@ -298,6 +298,7 @@ ha_site_begin_lease(const HaNode *node, SiteLease *next)
 					  node->view.status.paused_leader[0] != '\0';
 	ha_name_copy(next->unfenced, sizeof(next->unfenced), unfenced_name(node));
 	ha_site_describe_mark(node, next);
+	ha_slots_describe_site(node, next);
 	describe_position(node, next);
 	ha_site_describe_switchover(node, next);
 }
@@ -385,6 +386,7 @@ has_news(const SiteLease *next, const SiteLease *shown)
 {
 	return next->timeline != shown->timeline || next->is_promoted != shown->is_promoted ||
 		   next->is_paused != shown->is_paused || next->has_slot != shown->has_slot ||
+		   strcmp(next->user_slots, shown->user_slots) != 0 ||
 		   next->is_lsn_stale != shown->is_lsn_stale ||
 		   next->system_identifier != shown->system_identifier ||
 		   !site_mark_equals(&next->mark, &shown->mark) ||

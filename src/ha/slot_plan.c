@@ -22,6 +22,7 @@
 #include <jansson.h>
 
 #include "ha/slot_plan.h"
+#include "ha/slot_role.h"
 
 static void
 copy(char *to, size_t size, const char *from)
@@ -152,6 +153,16 @@ slot_configs_read(SlotConfigs *configs, const char *slots_json, const char *igno
 	}
 	json_decref(slots);
 	json_decref(ignore);
+}
+
+/* The entry of "slots" with that name, or NULL. */
+const SlotConfig *
+slot_configs_find(const SlotConfigs *configs, const char *name)
+{
+	for (int i = 0; i < configs->n_slots; i++)
+		if (strcmp(configs->slots[i].name, name) == 0)
+			return &configs->slots[i];
+	return NULL;
 }
 
 /* Free the list; the plan is then empty and can be used again. */
@@ -347,6 +358,7 @@ add_published(SlotPlan *plan, const ClusterView *view, int first)
 		slot->is_published = true;
 		slot->is_listed = view->status.slots[i].kind != CLUSTER_SLOT_OTHER;
 		slot->is_lost = view->status.slots[i].is_lost;
+		slot->generation = view->status.slots[i].generation;
 	}
 }
 
@@ -413,6 +425,20 @@ is_ignored_by_name(const SlotConfigs *configs, const char *name)
 				   compare_matchers) != NULL;
 }
 
+/* A kept slot cannot be copied if the other members need its name for a physical slot. */
+static void
+note_name_conflict(SlotPlan *plan, const HaSettings *settings, const char *name)
+{
+	const WantedSlot *other = slot_plan_find(plan, name);
+	char own[64];
+
+	member_slot_name(settings->name, own);
+	if (other != NULL ? other->reason == SLOT_FOR_MEMBER : strcmp(name, own) == 0)
+		snprintf(plan->conflict, sizeof(plan->conflict),
+				 "the logical slot \"%.63s\" has the name of the slot of member \"%.80s\"", name,
+				 other != NULL ? other->member : settings->name);
+}
+
 /*
  * Extend the result of slot_plan_make() by the users' logical slots that are not in "slots".  On a
  * standby these are the ones that the leader lists.  On a primary they are its own, and those that
@@ -424,6 +450,9 @@ slot_plan_add_undeclared(SlotPlan *plan, const HaSettings *settings, const SlotC
 {
 	int first = plan->n;
 	NameIndex here = { 0 };
+	SlotFacts facts = {
+		.settings = settings, .configs = configs, .view = view, .postgres = postgres
+	};
 
 	if (settings->is_standby_cluster ||
 		(!is_primary && (settings->tags.nofailover || settings->tags.nostream ||
@@ -433,10 +462,14 @@ slot_plan_add_undeclared(SlotPlan *plan, const HaSettings *settings, const SlotC
 	{
 		const HaSlot *slot = &postgres->slots[i];
 
-		if (!slot->is_logical || slot->is_copying)
+		if (!slot->is_logical || slot_role(&facts, slot, NULL, false) != SLOT_ROLE_USER)
 			continue;
-		if (settings->keep_logical_slots && !slot_is_ignored(configs, slot))
+		if (settings->keep_logical_slots && !slot_is_ignored(configs, slot) &&
+			!slot_is_transient(settings, slot))
+		{
+			note_name_conflict(plan, settings, slot->name);
 			add_undeclared(plan, slot->name, SLOT_KEPT);
+		}
 		else if (slot->is_native)
 			add_undeclared(plan, slot->name, SLOT_FAILOVER);
 	}
@@ -450,34 +483,15 @@ slot_plan_add_undeclared(SlotPlan *plan, const HaSettings *settings, const SlotC
 			continue;
 		slot = name_index_find(&here, postgres->slots, postgres->n_slots, sizeof(HaSlot),
 							   listed->name);
-		if (!is_primary ||
-			((slot == NULL || slot->is_copying) && !is_ignored_by_name(configs, listed->name)))
+		if (is_primary ? (slot == NULL || slot_role(&facts, slot, NULL, false) == SLOT_ROLE_COPY) &&
+							 !is_ignored_by_name(configs, listed->name)
+					   : listed->lsn != CLUSTER_SLOT_NO_LSN || !listed->is_lost)
 			add_undeclared(plan, listed->name,
 						   listed->kind == CLUSTER_SLOT_KEPT ? SLOT_KEPT : SLOT_FAILOVER);
 	}
 	name_index_clear(&here);
+	name_index_clear(&facts.listed);
 	add_published(plan, view, first);
-}
-
-/*
- * Made for a while by a subscription that copies a table,
- * pg_<number>_sync_<number>_<number>, or by Citus that moves a shard?
- */
-static bool
-is_transient(const char *name)
-{
-	static const char digits[] = "0123456789";
-	const char *at = name;
-
-	if (strncmp(name, "citus_shard_", 12) == 0)
-		return true;
-	if (strncmp(at, "pg_", 3) != 0)
-		return false;
-	at += 3 + strspn(at + 3, digits);
-	if (strncmp(at, "_sync_", 6) != 0)
-		return false;
-	at += 6 + strspn(at + 6, digits);
-	return at[0] == '_' && at[1] != '\0' && at[1 + strspn(at + 1, digits)] == '\0';
 }
 
 /* Does one of the matchers with this name, which may be "", fit the slot? */
@@ -515,8 +529,7 @@ is_matched(const SlotConfigs *configs, const char *name, const HaSlot *slot)
 bool
 slot_is_ignored(const SlotConfigs *configs, const HaSlot *slot)
 {
-	return (slot->is_logical && is_transient(slot->name)) ||
-		is_matched(configs, "", slot) || is_matched(configs, slot->name, slot);
+	return is_matched(configs, "", slot) || is_matched(configs, slot->name, slot);
 }
 
 /* Is the slot of that name not the one that is wanted? */

@@ -66,6 +66,7 @@ typedef struct WantedSlot
 	bool		is_published;	/* the key "status" names it */
 	bool is_listed;				/* as a user's slot */
 	bool is_lost;				/* and as lost */
+	int64_t generation;			/* of the listed slot */
 } WantedSlot;
 
 /* Zeroed once, then filled by slot_plan_make() and freed by slot_plan_free(). */
@@ -87,6 +88,7 @@ extern void slot_plan_make(SlotPlan *plan, const HaSettings *settings, const Slo
 extern void slot_plan_add_undeclared(SlotPlan *plan, const HaSettings *settings,
 									 const SlotConfigs *configs, const ClusterView *view,
 									 const HaPostgres *postgres, bool is_primary);
+extern const SlotConfig *slot_configs_find(const SlotConfigs *configs, const char *name);
 extern void slot_configs_free(SlotConfigs *configs);
 extern void slot_plan_free(SlotPlan *plan);
 extern const WantedSlot *slot_plan_find(SlotPlan *plan, const char *name);

@@ -14,12 +14,16 @@
  *      is exempt from "ignore_slots" and the pause: it follows the leader's list.
  *  (2) A logical slot that was on the leader before and is not here is not
  *      made anew: its consumer would go on behind a gap without noticing.
+ *      After a restore, an upgrade or a change of the site, a permanent one is
+ *      created again, and counts as lost until its consumer has moved it.
  *  (3) There is no limit on the number of slots, and a step takes time in
  *      proportion to it.  The actions of one step are limited; the next step
  *      goes on with the slot whose action was postponed first.
  *  (4) No slot is dropped as unwanted while the plan is incomplete.
  *  (5) A user's slot leaves the leader's list (user_slots.h) only if that leader
  *      saw it dropped, or the configuration gives it up.  Otherwise it is lost.
+ *  (6) With keep_logical_slots, an undeclared logical slot is dropped only if
+ *      slot_role() has evidence that it is a copy.
  *
  * The slots themselves are made, moved and dropped by the worker.
  *-------------------------------------------------------------------------
@@ -31,6 +35,9 @@
 #include <jansson.h>
 
 #include "ha/internal.h"
+
+#define INVALIDATED "required WAL or rows were removed"
+#define LEFT_BEHIND "it did not survive a restore, a major upgrade or a change of the primary site"
 
 #define NOSTREAM_REASON \
 	"not copied here, because this standby gets its WAL through member \"%.100s\", which is tagged nostream"
@@ -73,6 +80,37 @@ static const HaSlot *
 find_here(HaNode *node, const char *name)
 {
 	return find_observed(&node->slots.here_index, &node->postgres, name);
+}
+
+/* What slot_role.c needs to know.  It is valid until the next step. */
+SlotFacts
+ha_slots_facts(const HaNode *node)
+{
+	return (SlotFacts){ .settings = &node->settings,
+						.configs = &node->slots.configs,
+						.view = node->view.is_loaded ? &node->view : NULL,
+						.postgres = &node->postgres };
+}
+
+/* The role of one slot.  A loop over all slots should share its SlotFacts instead. */
+static SlotRole
+role_of(const HaNode *node, const HaSlot *slot, const WantedSlot *wanted)
+{
+	SlotFacts facts = ha_slots_facts(node);
+	SlotRole role = slot_role(&facts, slot, wanted, false);
+
+	name_index_clear(&facts.listed);
+	return role;
+}
+
+/* On a primary: why this slot is not the one that the last leader has listed, or NULL. */
+static const char *
+mismatch_of(const HaNode *node, const HaSlot *slot, const WantedSlot *wanted)
+{
+	if (!wanted->is_logical || !wanted->is_listed ||
+		(!wanted->is_lost && slot_list_is_own(&node->view.status, &node->postgres)))
+		return NULL;
+	return slot_mismatch(slot, wanted->generation);
 }
 
 /* A member that "patroni_ctl node" has removed does not return, so its slot is not retained. */
@@ -236,6 +274,10 @@ is_gone(HaNode *node, const WantedSlot *wanted)
 {
 	const HaSeenSlot *entry = seen(node, wanted->name);
 
+	/* this server has had it, even if that write was late or came from an earlier worker */
+	if (wanted->reason != SLOT_PERMANENT && !wanted->is_lost &&
+		slot_list_is_own(&node->view.status, &node->postgres))
+		return false;
 	return wanted->is_logical && wanted->lsn != 0 && wanted->is_published &&
 		(entry == NULL || !entry->was_here);
 }
@@ -284,7 +326,7 @@ create(HaNode *node, const WantedSlot *wanted)
 	if (!node->lease.is_held || !ha_is_primary(node) || entry == NULL ||
 		wanted->reason != SLOT_PERMANENT)
 		return;
-	if (is_gone(node, wanted))
+	if (is_gone(node, wanted) && wanted->lsn != CLUSTER_SLOT_NO_LSN)
 	{
 		if (entry->asked_ms == 0 && !has_room(node, false))
 			return;
@@ -391,6 +433,16 @@ ha_slots_add_concern(const HaNode *node, char concerns[CONCERNS_MAX])
 	concerns_add(concerns, CONCERN_SLOT_MISSING, text);
 }
 
+/* Is this a user's slot that stays although it is not in the plan?  Invariants (1) and (6). */
+static bool
+is_protected(const HaNode *node, const HaSlot *slot, const WantedSlot *wanted)
+{
+	return ((slot->is_logical && node->settings.keep_logical_slots) ||
+			slot_is_transient(&node->settings, slot) ||
+			slot_is_ignored(&node->slots.configs, slot)) &&
+		   (!slot->is_logical || role_of(node, slot, wanted) == SLOT_ROLE_USER);
+}
+
 /* One slot that is wanted. */
 static void
 keep(HaNode *node, const WantedSlot *wanted, bool is_primary)
@@ -402,7 +454,6 @@ keep(HaNode *node, const WantedSlot *wanted, bool is_primary)
 	{
 		entry->seen_ms = node->now_ms;
 		entry->is_member = is_for_member(wanted);
-		entry->was_kept = wanted->reason == SLOT_KEPT && !is_primary;
 		if (slot != NULL)
 			entry->n_asked = 0;
 		if (slot != NULL)
@@ -424,29 +475,20 @@ keep(HaNode *node, const WantedSlot *wanted, bool is_primary)
 	else if (slot->is_active || slot->is_native || slot->is_copying)
 		return;
 	else if (slot_differs(wanted, slot))
-		drop(node, slot->name, "it does not match its configuration");
+	{
+		if (wanted->reason == SLOT_PERMANENT || !is_protected(node, slot, wanted))
+			drop(node, slot->name, "it does not match its configuration");
+	}
 	else if (node->settings.is_paused)
 		return;
 	else if (slot->is_lost)
 	{
 		/* of a logical one on the leader its consumer has to be told */
-		if (!slot->is_logical || !is_primary)
+		if (!slot->is_logical || role_of(node, slot, wanted) == SLOT_ROLE_COPY)
 			drop(node, slot->name, "it is invalidated and will be recreated");
 	}
 	else if (!slot->is_logical && !wanted->is_used_here)
 		advance(node, wanted, slot, is_primary);
-}
-
-/* Has this standby copied the slot under keep_logical_slots? */
-static bool
-is_kept_copy(HaNode *node, const HaSlot *slot, bool is_primary)
-{
-	HaSlots *slots = &node->slots;
-	const HaSeenSlot *entry = name_index_find(&slots->seen_index, slots->seen, slots->n_seen,
-											  sizeof(HaSeenSlot), slot->name);
-
-	return entry != NULL && entry->was_kept && slot->is_logical && !is_primary &&
-		   node->settings.keep_logical_slots;
 }
 
 /*
@@ -457,7 +499,7 @@ is_kept_copy(HaNode *node, const HaSlot *slot, bool is_primary)
 static void
 drop_unwanted(HaNode *node, const HaSlot *slot, bool is_primary)
 {
-	bool is_copy = is_kept_copy(node, slot, is_primary);
+	bool is_copy = role_of(node, slot, NULL) == SLOT_ROLE_COPY;
 	HaSeenSlot *entry;
 	bool		is_told = !is_primary && node->view.status.retain_slots_json != NULL;
 	int64_t		drop_ms;
@@ -465,12 +507,10 @@ drop_unwanted(HaNode *node, const HaSlot *slot, bool is_primary)
 	if (node->settings.is_paused && !is_copy)
 		return;
 	entry = seen(node, slot->name);
-	if (entry == NULL || slot->is_native || slot->is_copying ||
-		(!is_copy && slot_is_ignored(&node->slots.configs, slot)))
+	if (entry == NULL || slot->is_native || slot->is_copying || is_protected(node, slot, NULL))
 		return;
-	/* without the leader's list, any logical slot may be the last copy of one */
-	if (slot->is_logical && node->settings.keep_logical_slots && !is_primary &&
-		!node->view.status.exists)
+	/* without the leader's list, it may be the last copy */
+	if (is_copy && !slot_list_exists(&node->view.status))
 		return;
 	if (slot->is_active)
 	{
@@ -654,6 +694,7 @@ judge_physical(const WantedSlot *wanted, const HaSlot *slot, HaSeenSlot *entry)
 {
 	bool has_moved;
 
+	entry->is_lost |= wanted->lsn == CLUSTER_SLOT_NO_LSN;
 	if (slot == NULL || slot->is_lost)
 	{
 		entry->is_lost |= slot != NULL;
@@ -667,6 +708,18 @@ judge_physical(const WantedSlot *wanted, const HaSlot *slot, HaSeenSlot *entry)
 	return wanted->is_listed || slot->is_active || has_moved || entry->is_lost;
 }
 
+/* A permanent logical slot that was created again.  Invariant (2). */
+static bool
+awaits_consumer(const WantedSlot *wanted, Lsn lsn, HaSeenSlot *entry)
+{
+	if (wanted->reason != SLOT_PERMANENT || wanted->lsn != CLUSTER_SLOT_NO_LSN ||
+		!(wanted->is_lost || entry->is_lost))
+		return false;
+	if (entry->first_lsn <= CLUSTER_SLOT_NO_LSN)
+		entry->first_lsn = lsn;
+	return lsn == entry->first_lsn;
+}
+
 /* What the leader publishes of a slot in its plan; nothing if the position is 0.  Invariant (5). */
 static ClusterSlot
 describe(HaNode *node, const WantedSlot *wanted)
@@ -677,15 +730,22 @@ describe(HaNode *node, const WantedSlot *wanted)
 	bool is_listed = is_users(wanted) && entry != NULL;
 
 	ha_name_copy(result.name, sizeof(result.name), wanted->name);
-	if (slot != NULL && (slot->is_copying || slot->is_logical != wanted->is_logical))
+	if (slot != NULL && (slot->is_copying || slot->is_logical != wanted->is_logical ||
+						 mismatch_of(node, slot, wanted) != NULL))
 		slot = NULL;
+	result.generation = slot != NULL ? slot->mark.generation : wanted->generation;
 	if (slot != NULL)
 		result.lsn = slot->is_logical ? slot->confirmed_lsn : slot->restart_lsn;
 	else if (is_gone(node, wanted))
 		result.lsn = wanted->lsn;
 	if (slot != NULL && entry != NULL && node->lease.is_held)
 		entry->was_here = true;
-	if (is_listed && wanted->is_logical)
+	if (is_listed && wanted->is_logical && awaits_consumer(wanted, result.lsn, entry))
+	{
+		entry->is_lost = true;
+		result.lsn = CLUSTER_SLOT_NO_LSN;
+	}
+	else if (is_listed && wanted->is_logical)
 		entry->is_lost = slot != NULL ? slot->is_lost : result.lsn != 0;
 	else if (is_listed)
 		is_listed = judge_physical(wanted, slot, entry);
@@ -702,12 +762,84 @@ describe(HaNode *node, const WantedSlot *wanted)
 
 /* Word CONCERN_SLOT_LOST after the first lost slot. */
 static void
-note_lost(char text[CONCERN_TEXT_MAX], const char *name, bool is_invalidated)
+note_lost(char text[CONCERN_TEXT_MAX], const char *name, const char *cause)
 {
 	if (text[0] == '\0')
-		snprintf(text, CONCERN_TEXT_MAX, "has lost replication slot \"%s\": %s", name,
-				 is_invalidated ? "required WAL or rows were removed"
-								: "it was not copied before the last change of the primary");
+		snprintf(text, CONCERN_TEXT_MAX, "has lost replication slot \"%s\": %s", name, cause);
+}
+
+/* Likewise for the users' slots that exist only on this member. */
+static void
+note_invalidated(HaNode *node, char lost[CONCERN_TEXT_MAX])
+{
+	for (int i = 0; i < node->postgres.n_slots; i++)
+	{
+		const HaSlot *slot = &node->postgres.slots[i];
+
+		if (slot->is_lost && (ha_feeds_others(node) || slot->mark.origin == SLOT_ORIGIN_LOCAL) &&
+			is_protected(node, slot, NULL))
+			note_lost(lost, slot->name, INVALIDATED);
+	}
+}
+
+/* Name the users' logical slots in the site lease, because the other site has no copies. */
+void
+ha_slots_describe_site(const HaNode *node, SiteLease *lease)
+{
+	const ClusterStatus *status = &node->view.status;
+	size_t used = 0;
+
+	if (!ha_is_primary(node) || !slot_list_exists(status))
+		return;
+	lease->n_user_slots = 0;
+	memset(lease->user_slots, 0, sizeof(lease->user_slots));
+	for (int i = 0; i < status->n_slots; i++)
+	{
+		const ClusterSlot *slot = &status->slots[i];
+		const SlotConfig *config = slot->kind == CLUSTER_SLOT_PERMANENT
+									   ? slot_configs_find(&node->slots.configs, slot->name)
+									   : NULL;
+
+		if (slot->kind == CLUSTER_SLOT_OTHER || (config != NULL && !config->is_logical))
+			continue;
+		lease->n_user_slots++;
+		if (used + 1 + strlen(slot->name) < sizeof(lease->user_slots))
+			used += (size_t) snprintf(lease->user_slots + used, sizeof(lease->user_slots) - used,
+									  "%s%s", used > 0 ? " " : "", slot->name);
+	}
+}
+
+/*
+ * The leader of a standby site lists those slots as lost, so that whichever member is promoted
+ * reports them.  Get the next one; *at is 0 at first.  Without the witness, the list stays as it is.
+ */
+static bool
+next_of_other_site(HaNode *node, int *at, ClusterSlot *slot)
+{
+	const SiteLease *lease = &node->site.witness.lease;
+	const ClusterStatus *status = &node->view.status;
+
+	if (!node->settings.is_standby_cluster)
+		return false;
+	while (lease->exists ? lease->user_slots[*at] != '\0' : *at < status->n_slots)
+	{
+		if (lease->exists)
+		{
+			int length = (int) strcspn(lease->user_slots + *at, " ");
+
+			*slot = (ClusterSlot){ .lsn = CLUSTER_SLOT_NO_LSN, .is_lost = true };
+			slot->kind =
+				node->settings.keep_logical_slots ? CLUSTER_SLOT_KEPT : CLUSTER_SLOT_FAILOVER;
+			snprintf(slot->name, sizeof(slot->name), "%.*s", length, lease->user_slots + *at);
+			*at += length + (lease->user_slots[*at + length] == ' ');
+		}
+		else
+			*slot = status->slots[(*at)++];
+		if (slot->lsn == CLUSTER_SLOT_NO_LSN && slot->name[0] != '\0' &&
+			slot_plan_find(&node->slots.plan, slot->name) == NULL)
+			return true;
+	}
+	return false;
 }
 
 /* Update the leader's list from its plan, and word CONCERN_SLOT_LOST. */
@@ -715,6 +847,7 @@ static void
 list_user_slots(HaNode *node, char lost[CONCERN_TEXT_MAX])
 {
 	HaSlots *slots = &node->slots;
+	ClusterSlot other;
 
 	lost[0] = '\0';
 	slots->list = USER_SLOTS_NONE;
@@ -726,15 +859,14 @@ list_user_slots(HaNode *node, char lost[CONCERN_TEXT_MAX])
 
 		user_slots_add(&slots->list, &listed);
 		if (listed.is_lost)
-			note_lost(lost, wanted->name, !wanted->is_logical || (slot != NULL && slot->is_lost));
+			note_lost(lost, wanted->name,
+					  listed.lsn == CLUSTER_SLOT_NO_LSN ? LEFT_BEHIND
+					  : !wanted->is_logical || (slot != NULL && slot->is_lost)
+						  ? INVALIDATED
+						  : "it was not copied before the last change of the primary");
 	}
-	for (int i = 0; i < node->postgres.n_slots; i++)
-	{
-		const HaSlot *slot = &node->postgres.slots[i];
-
-		if (slot->is_lost && slot_is_ignored(&slots->configs, slot))
-			note_lost(lost, slot->name, true);
-	}
+	for (int at = 0; next_of_other_site(node, &at, &other);)
+		user_slots_add(&slots->list, &other);
 }
 
 /* Word CONCERN_SLOT_ENDANGERED, if this standby has lacked a slot for long enough. */
@@ -753,8 +885,11 @@ find_endangered(HaNode *node, char text[CONCERN_TEXT_MAX])
 		slots->lacks_since_ms = 0;
 		return;
 	}
-	if (slots->lacks_since_ms == 0)
+	/* while a subscription copies many tables, there is always a slot that is too new */
+	if (slots->lacks_since_ms == 0 ||
+		strncmp(slots->lacked, shortfall.first, strcspn(shortfall.first, ":")) != 0)
 		slots->lacks_since_ms = node->now_ms;
+	ha_name_copy(slots->lacked, sizeof(slots->lacked), shortfall.first);
 	if (node->now_ms < slots->lacks_since_ms + HA_SLOT_ENDANGERED_MS)
 		ha_wake(node, slots->lacks_since_ms + HA_SLOT_ENDANGERED_MS);
 	else
@@ -796,7 +931,8 @@ survey(HaNode *node, bool is_primary)
 		slots->list = (UserSlots){ 0 };
 		find_endangered(node, endangered);
 	}
-	has_changed = set_concern(node, slots->lost, node->lease.is_held ? lost : "");
+	note_invalidated(node, lost);
+	has_changed = set_concern(node, slots->lost, node->lease.is_held || !is_primary ? lost : "");
 	has_changed |= set_concern(node, slots->endangered, endangered);
 	/* the keys were written earlier in this step */
 	if (has_changed || (slots->list.fingerprint != before && ha_slots_have_news(node)))
@@ -808,7 +944,8 @@ bool
 ha_slots_have_news(const HaNode *node)
 {
 	return node->settings.use_slots && node->postgres.is_observed &&
-		   node->slots.list.fingerprint != 0 && !node->slots.plan.is_incomplete &&
+		   node->goal != HA_GOAL_SWITCHOVER && node->slots.list.fingerprint != 0 &&
+		   !node->slots.plan.is_incomplete &&
 		   node->slots.list.fingerprint != user_slots_of(&node->view.status).fingerprint;
 }
 
@@ -826,6 +963,27 @@ ha_slots_update_list(HaNode *node)
 		list_user_slots(node, lost);
 }
 
+/* Is a switchover due, for which the list of slots has to settle?  See backend/slot_gate.c. */
+bool
+ha_slots_await_switchover(const HaNode *node)
+{
+	return ha_is_primary(node) && node->lease.is_held && node->view.failover.exists &&
+		   strcmp(node->view.failover.leader, node->settings.name) == 0 && ha_request_is_due(node);
+}
+
+/* Could the next leader find a slot in the key "status" that has been dropped here? */
+static bool
+is_list_outdated(const HaNode *node)
+{
+	const HaSlots *slots = &node->slots;
+
+	if (ha_is_pending(node, FOR_STATUS) && slots->sent_fingerprint > USER_SLOTS_NONE.fingerprint &&
+		slots->sent_fingerprint != slots->list.fingerprint)
+		return true;
+	return ha_slots_have_news(node) &&
+		   user_slots_of(&node->view.status).fingerprint != USER_SLOTS_NONE.fingerprint;
+}
+
 /*
  * Would a switchover to the member that gave this answer lose a user's slot?  If so, "text"
  * completes a sentence that begins with its name.  Call ha_slots_update_list() first.
@@ -834,14 +992,18 @@ bool
 ha_slots_would_be_lost(const HaNode *node, const HaPeer *peer, char text[HA_REASON_MAX])
 {
 	UserSlots list = node->slots.list;
+	bool is_outdated = is_list_outdated(node);
+	bool is_current;
 
 	if (list.fingerprint == 0)
 		list = user_slots_of(&node->view.status);
-	if (!node->settings.use_slots || list.n_valid == 0)
+	if (!node->settings.use_slots || (list.n_valid == 0 && !is_outdated))
 		return false;
-	if (peer->slot_list == list.fingerprint && peer->missing_slots > 0)
+	is_current = peer->slot_list == list.fingerprint ||
+				 peer->slot_list == list.fingerprint - list.generations;
+	if (is_current && peer->missing_slots > 0)
 		snprintf(text, HA_REASON_MAX, "would lose replication slot %s", peer->missing_slot);
-	else if (peer->slot_list != 0 && peer->slot_list != list.fingerprint)
+	else if (is_outdated || (peer->slot_list != 0 && !is_current))
 		snprintf(text, HA_REASON_MAX, "has not seen the leader's current replication slots");
 	else if (peer->slot_list == 0 && list.first_kept[0] != '\0')
 		snprintf(text, HA_REASON_MAX,
@@ -868,6 +1030,9 @@ ha_keep_slots(HaNode *node)
 		return;
 	if (slots->asked_ms != 0 && node->now_ms < slots->asked_ms + HA_SLOTS_PAUSE_MS)
 	{
+		/* a lost slot may be created again and dropped before the pause ends */
+		if (is_primary && slots->list.fingerprint > USER_SLOTS_NONE.fingerprint)
+			ha_slots_update_list(node);
 		ha_wake(node, slots->asked_ms + HA_SLOTS_PAUSE_MS);
 		return;
 	}
@@ -977,6 +1142,7 @@ keep_status(const ClusterStatus *from, ClusterStatus *status)
 			return false;
 		memcpy(status->slots, from->slots, sizeof(*status->slots) * (size_t) from->n_slots);
 		status->n_slots = from->n_slots;
+		memcpy(status->slots_data_id, from->slots_data_id, sizeof(status->slots_data_id));
 	}
 	if (from->retain_slots_json != NULL)
 		status->retain_slots_json = strdup(from->retain_slots_json);
@@ -994,17 +1160,28 @@ ha_slots_status(HaNode *node, ClusterStatus *status)
 	HaSlots    *slots = &node->slots;
 	char		own[64];
 	bool		ok = true;
+	ClusterSlot other;
+	size_t capacity;
 
 	if (!node->settings.use_slots)
 		return true;
-	if (node->home != HA_HOME_WORKER || !postgres->is_observed)
+	/* a switchover hands over the list that its candidate has confirmed */
+	if (node->home != HA_HOME_WORKER || !postgres->is_observed ||
+		(node->goal == HA_GOAL_SWITCHOVER && node->settings.keep_logical_slots))
 		return keep_status(&node->view.status, status);
 	ha_slots_update_list(node);
 	if (slots->plan.is_incomplete)
 		return keep_status(&node->view.status, status);
-	status->slots = calloc((size_t) slots->plan.n + (size_t) postgres->n_slots + 1, sizeof(*status->slots));
+	capacity = (size_t) slots->plan.n + (size_t) postgres->n_slots + 1;
+	for (int at = 0; next_of_other_site(node, &at, &other);)
+		capacity++;
+	status->slots = calloc(capacity, sizeof(*status->slots));
 	if (status->slots == NULL)
 		return false;
+	slots->sent_fingerprint = slots->list.fingerprint;
+	ha_name_copy(status->slots_data_id, sizeof(status->slots_data_id), postgres->data_id);
+	for (int at = 0; next_of_other_site(node, &at, &other);)
+		status->slots[status->n_slots++] = other;
 	for (int i = 0; i < slots->plan.n; i++)
 	{
 		const WantedSlot *wanted = &slots->plan.items[i];
@@ -1041,7 +1218,10 @@ report_one(HaSlotReport *row, const HaSlot *slot, const WantedSlot *wanted, bool
 	bool is_listed = wanted != NULL && wanted->is_listed;
 	const char *obstacle = user_slots_obstacle(slot, is_listed && !is_primary ? wanted->lsn : 0);
 
-	if (obstacle == NULL && is_listed && is_primary && wanted->is_lost && !slot->is_logical)
+	if (is_listed && wanted->is_logical && slot_mismatch(slot, wanted->generation) != NULL)
+		obstacle = slot_mismatch(slot, wanted->generation);
+	if (obstacle == NULL && is_listed && is_primary && wanted->is_lost &&
+		(!slot->is_logical || wanted->lsn == CLUSTER_SLOT_NO_LSN))
 		obstacle = "it was invalidated and created again: set up its consumer again, or remove it "
 				   "from slots";
 	row->exists = true;
@@ -1054,6 +1234,8 @@ report_one(HaSlotReport *row, const HaSlot *slot, const WantedSlot *wanted, bool
 	row->is_safe = obstacle == NULL;
 	if (obstacle != NULL)
 		ha_name_copy(row->because, sizeof(row->because), obstacle);
+	else if (slot->mark.origin == SLOT_ORIGIN_LOCAL)
+		ha_name_copy(row->because, sizeof(row->because), "it exists only on this member");
 	else if (slot->is_native && !(is_primary && wanted != NULL && wanted->reason == SLOT_KEPT))
 		ha_name_copy(row->because, sizeof(row->because), "PostgreSQL synchronizes it to standbys");
 	else if (slot->is_logical)
@@ -1102,6 +1284,7 @@ ha_slot_report(const HaNode *node, HaSlotReport *rows, int max)
 	NameIndex	observed = {0};
 	NameIndex	planned = {0};
 	NameIndex remembered = { 0 };
+	SlotFacts facts = ha_slots_facts(node);
 	int			n = 0;
 
 	for (int i = 0; i < plan->n && n < max; i++)
@@ -1116,7 +1299,10 @@ ha_slot_report(const HaNode *node, HaSlotReport *rows, int max)
 		row->is_logical = wanted->is_logical;
 		ha_name_copy(row->member, sizeof(row->member), wanted->member);
 		if (slot != NULL)
+		{
+			row->role = slot_role(&facts, slot, wanted, false);
 			report_one(row, slot, wanted, is_primary);
+		}
 		else if (is_primary && wanted->is_logical && wanted->reason != SLOT_PERMANENT)
 			ha_name_copy(row->because, sizeof(row->because),
 						 !wanted->is_lost ? "it no longer exists"
@@ -1149,15 +1335,20 @@ ha_slot_report(const HaNode *node, HaSlotReport *rows, int max)
 		n++;
 		memset(row, 0, sizeof(*row));
 		ha_name_copy(row->name, sizeof(row->name), slot->name);
-		row->kind = slot_is_ignored(&node->slots.configs, slot) ? "ignored"
-					: entry != NULL && entry->is_member			? "retained"
-																: "foreign";
+		row->role = slot_role(&facts, slot, NULL, entry != NULL && entry->is_member);
+		if (slot_is_ignored(&node->slots.configs, slot) || slot_is_transient(&node->settings, slot))
+			row->kind = "ignored";
+		else if (entry != NULL && entry->is_member)
+			row->kind = "retained";
+		else
+			row->kind = !slot->is_native && is_protected(node, slot, NULL) ? "local" : "foreign";
 		report_one(row, slot, NULL, is_primary);
 	}
 	n += report_not_copied(node, &observed, rows + n, max - n);
 	name_index_clear(&observed);
 	name_index_clear(&planned);
 	name_index_clear(&remembered);
+	name_index_clear(&facts.listed);
 	return n;
 }
 

@@ -7,7 +7,7 @@
 #ifndef PATRONI_HA_SLOTS_H
 #define PATRONI_HA_SLOTS_H
 
-#include "ha/slot_plan.h"
+#include "ha/slot_role.h"
 #include "ha/user_slots.h"
 
 #define HA_CREATE_LOGICAL_MS 10000 /* between two attempts for the same slot */
@@ -35,9 +35,8 @@ typedef struct HaSeenSlot
 	int64_t asked_ms;		  /* when it was last asked for; 0 = never */
 	int n_asked;			  /* failed attempts to create a physical one */
 	int64_t missing_since_ms; /* the first attempt to create it; 0 = none, or it exists */
-	bool was_kept;			  /* the leader listed it under keep_logical_slots */
 	bool is_lost;			  /* on the leader: its consumer cannot continue */
-	Lsn first_lsn;			  /* of a physical one, when this leader first saw it valid */
+	Lsn first_lsn;			  /* its position when this leader first saw it valid */
 	Lsn rewound_lsn;		  /* to which a standby has last tried to move it back */
 } HaSeenSlot;
 
@@ -67,6 +66,8 @@ typedef struct HaSlots
 	char lost[CONCERN_TEXT_MAX]; /* the texts of the concerns; "" = they do not apply */
 	char endangered[CONCERN_TEXT_MAX];
 	int64_t lacks_since_ms; /* a standby has lacked a listed slot since then; 0 = it has all */
+	char lacked[HA_MISSING_SLOT_MAX]; /* that slot, as in SlotShortfall */
+	uint64_t sent_fingerprint;		  /* of the list in the last write of the key "status" */
 
 	uint64_t copy_hash; /* of the logical slots that the worker was told to copy; 0 = none */
 	char copy_url[CLUSTER_URL_MAX];
@@ -74,6 +75,9 @@ typedef struct HaSlots
 } HaSlots;
 
 extern void ha_slots_add_concern(const HaNode *node, char concerns[CONCERNS_MAX]);
+extern SlotFacts ha_slots_facts(const HaNode *node);
+extern bool ha_slots_await_switchover(const HaNode *node);
+extern void ha_slots_describe_site(const HaNode *node, SiteLease *lease);
 extern void ha_slots_update_list(HaNode *node);
 extern bool ha_slots_have_news(const HaNode *node);
 extern bool ha_slots_would_be_lost(const HaNode *node, const HaPeer *peer,

@@ -12,7 +12,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "ha/slot_plan.h"
+#include "ha/slot_role.h"
 
 #define HASH_BITS 40
 
@@ -28,6 +28,8 @@ user_slots_add(UserSlots *list, const ClusterSlot *slot)
 		name_hash(name_hash(NAME_HASH_START, state), slot->name) % (UINT64_C(1) << HASH_BITS);
 	if (slot->is_lost)
 		return;
+	list->generations += (uint64_t) slot->generation % (UINT64_C(1) << HASH_BITS);
+	list->fingerprint += (uint64_t) slot->generation % (UINT64_C(1) << HASH_BITS);
 	list->n_valid++;
 	if (slot->kind == CLUSTER_SLOT_KEPT && list->first_kept[0] == '\0')
 		memcpy(list->first_kept, slot->name, sizeof(list->first_kept));
@@ -68,7 +70,8 @@ user_slots_obstacle(const HaSlot *slot, Lsn leader_lsn)
 
 /*
  * Compare a standby's slots with the leader's list.  A leader before 1.5.0 publishes no list, so
- * without one the logical slots in "slots" count.  "view" may be NULL.
+ * without one the logical slots in "slots" count.  "view" may be NULL.  The oldest missing slot is
+ * named, since a new one is missing only for a moment.
  */
 SlotShortfall
 user_slots_shortfall(const HaSettings *settings, const ClusterView *view,
@@ -77,6 +80,7 @@ user_slots_shortfall(const HaSettings *settings, const ClusterView *view,
 	SlotShortfall shortfall = { 0 };
 	UserSlots list = view != NULL ? user_slots_of(&view->status) : USER_SLOTS_NONE;
 	NameIndex index = { 0 };
+	int64_t oldest = 0;
 	char own[64];
 
 	shortfall.fingerprint = list.fingerprint;
@@ -89,16 +93,21 @@ user_slots_shortfall(const HaSettings *settings, const ClusterView *view,
 	for (int i = 0; i < view->status.n_slots; i++)
 	{
 		const ClusterSlot *listed = &view->status.slots[i];
-		const char *obstacle;
+		const HaSlot *slot;
+		const char *obstacle = NULL;
 
 		if (listed->kind == CLUSTER_SLOT_OTHER || listed->is_lost || strcmp(listed->name, own) == 0)
 			continue;
-		obstacle = user_slots_obstacle(name_index_find(&index, postgres->slots, postgres->n_slots,
-													   sizeof(HaSlot), listed->name),
-									   listed->lsn);
-		if (obstacle != NULL && shortfall.n_missing++ == 0)
-			snprintf(shortfall.first, sizeof(shortfall.first), "\"%s\": %s", listed->name,
-					 obstacle);
+		slot = name_index_find(&index, postgres->slots, postgres->n_slots, sizeof(HaSlot),
+							   listed->name);
+		if (slot != NULL && (slot->is_logical || listed->kind != CLUSTER_SLOT_PERMANENT))
+			obstacle = slot_mismatch(slot, listed->generation);
+		if (obstacle == NULL)
+			obstacle = user_slots_obstacle(slot, listed->lsn);
+		if (obstacle == NULL || (shortfall.n_missing++ > 0 && listed->generation >= oldest))
+			continue;
+		oldest = listed->generation;
+		snprintf(shortfall.first, sizeof(shortfall.first), "\"%s\": %s", listed->name, obstacle);
 	}
 	name_index_clear(&index);
 	return shortfall;
@@ -135,7 +144,8 @@ has_logical_slots(const HaSettings *settings, const ClusterStatus *status)
 		has_any |= configs.slots[i].is_logical;
 	slot_configs_free(&configs);
 	for (int i = 0; i < status->n_slots; i++)
-		has_any |= status->slots[i].kind == CLUSTER_SLOT_KEPT;
+		has_any |= status->slots[i].kind == CLUSTER_SLOT_KEPT &&
+				   status->slots[i].lsn != CLUSTER_SLOT_NO_LSN;
 	return has_any;
 }
 

@@ -107,6 +107,8 @@ static const Field logical_fields[] = {
 	FIELD(HaSlot, database),
 	FIELD(HaSlot, plugin),
 	FIELD(HaSlot, problem),
+	FIELD_NAMED(HaSlot, mark.origin, "origin"),
+	FIELD_NAMED(HaSlot, mark.generation, "generation"),
 };
 
 static const Field sender_fields[] = {

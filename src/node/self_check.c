@@ -184,7 +184,8 @@ check_idle_slot(Check *check)
 	Concern concern;
 	char command[LEASE_TEXT_MAX];
 
-	if (!check->is_primary || lease_text_read(&slot->drop_command, command)[0] == '\0')
+	if (!(check->is_primary || check->is_standby) ||
+		lease_text_read(&slot->drop_command, command)[0] == '\0')
 		return;
 	if (limit == INT64_MAX)
 		limit = bytes + atomic_load(&check->health->wal_volume.free_bytes);

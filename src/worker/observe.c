@@ -786,6 +786,7 @@ observer_add_facts(void *context, LookFacts *facts)
 		facts->settling_ms = archive_keeper_interval_ms(facts->now_ms);
 	facts->is_wanted = worker->observer->settings_are_stale || sync_watch_is_due(worker) ||
 		slot_keeper_is_due(facts->now_ms);
+	facts->is_wanted |= slot_keeper_is_awaited();
 }
 
 static void

@@ -16,11 +16,13 @@
 #include "access/xlogrecovery.h"
 #include "catalog/pg_database.h"
 #include "miscadmin.h"
+#include "replication/slot.h"
 #include "storage/lock.h"
 #include "storage/proc.h"
 #include "utils/memutils.h"
 #include "utils/wait_event.h"
 
+#include "backend/compat.h"
 #include "backend/shared.h"
 
 static List *locked_databases; /* OIDs; in TopMemoryContext */
@@ -66,6 +68,77 @@ slot_access_has_wal(XLogRecPtr lsn)
 			return true;
 	}
 	return false;
+}
+
+/*
+ * Make MyReplicationSlot retain the WAL from an earlier position, and return whether that is there.
+ *
+ * CreateRestartPoint() in xlog.c reads the slots' minimum under this lock, as reserve_wal_for_local_slot()
+ * in slotsync.c explains.  That function never goes back before the minimum, but a copy has to begin
+ * where its consumer is.  A restartpoint that is already running can therefore still remove the WAL,
+ * even without invalidating the slot.  slot_keeper_look() detects that by slot_access_removed_lsn().
+ */
+bool
+slot_access_reserve_wal(XLogRecPtr lsn)
+{
+	LWLockAcquire(ReplicationSlotAllocationLock, LW_EXCLUSIVE);
+	SpinLockAcquire(&MyReplicationSlot->mutex);
+	MyReplicationSlot->data.restart_lsn = lsn;
+	SpinLockRelease(&MyReplicationSlot->mutex);
+	ReplicationSlotsComputeRequiredLSN();
+	LWLockRelease(ReplicationSlotAllocationLock);
+	return slot_access_has_wal(lsn);
+}
+
+/* The server has removed the WAL before this position since its start. */
+XLogRecPtr
+slot_access_removed_lsn(void)
+{
+	return (XLogGetLastRemovedSegno() + 1) * (XLogRecPtr) wal_segment_size;
+}
+
+/*
+ * On a primary, lower the catalog_xmin of a standby's slot to that of the oldest logical slot.
+ *
+ * Feedback never lowers it (PhysicalReplicationSlotNewXmin() in walsender.c).  If other copies advance
+ * before that of a new slot has begun, the new one would not become safe until its consumer advanced,
+ * which a table synchronization does only at its end.  The logical slot retains these rows anyway,
+ * and the lock keeps ReplicationSlotsComputeRequiredXmin() from releasing them meanwhile.
+ */
+void
+slot_access_hold_rows(const char *name)
+{
+	TransactionId oldest = InvalidTransactionId;
+	ReplicationSlot *slot;
+
+	LWLockAcquire(ReplicationSlotControlLock, LW_EXCLUSIVE);
+	for (int i = 0; i < max_replication_slots; i++)
+	{
+		TransactionId xmin;
+
+		slot = &ReplicationSlotCtl->replication_slots[i];
+		if (!slot->in_use || !SlotIsLogical(slot))
+			continue;
+		SpinLockAcquire(&slot->mutex);
+		xmin = COMPAT_SLOT_IS_LOST(slot) ? InvalidTransactionId : slot->effective_catalog_xmin;
+		SpinLockRelease(&slot->mutex);
+		if (TransactionIdIsValid(xmin) &&
+			(!TransactionIdIsValid(oldest) || TransactionIdPrecedes(xmin, oldest)))
+			oldest = xmin;
+	}
+	slot = SearchNamedReplicationSlot(name, false);
+	if (slot != NULL && SlotIsPhysical(slot) && TransactionIdIsValid(oldest))
+	{
+		SpinLockAcquire(&slot->mutex);
+		if (COMPAT_SLOT_PID(slot) != 0 && TransactionIdIsValid(slot->data.catalog_xmin) &&
+			TransactionIdPrecedes(oldest, slot->data.catalog_xmin))
+		{
+			slot->data.catalog_xmin = slot->effective_catalog_xmin = oldest;
+			slot->dirty = slot->just_dirtied = true;
+		}
+		SpinLockRelease(&slot->mutex);
+	}
+	LWLockRelease(ReplicationSlotControlLock);
 }
 
 static LOCKTAG

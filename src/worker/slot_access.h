@@ -12,6 +12,9 @@
 #include "access/xlogdefs.h"
 
 extern void slot_access_init(void);
+extern bool slot_access_reserve_wal(XLogRecPtr lsn);
+extern XLogRecPtr slot_access_removed_lsn(void);
+extern void slot_access_hold_rows(const char *name);
 extern bool slot_access_has_wal(XLogRecPtr lsn);
 extern bool slot_access_lock_database(Oid database);
 extern void slot_access_unlock_databases(void);

@@ -17,10 +17,11 @@
  *      leader's slot has just shown that they are there (catalog_xmin); and
  *      since before that the slot from which this standby streams holds them,
  *      because this standby has told of its copy (hot_standby_feedback).
- *  (3) restart_lsn, catalog_xmin and confirmed_flush are of one moment, and
- *      this server has replayed up to confirmed_flush.  They never go back.
- *  (4) A copy that is ahead of the leader's slot is kept.  By (3) it is on this
- *      server's history, and a rewind removes all logical slots.
+ *  (3) restart_lsn, catalog_xmin and confirmed_flush never go back, and this
+ *      server has replayed up to confirmed_flush.
+ *  (4) A copy that is ahead of the leader's slot is kept, if it is of the same
+ *      generation.  By (3) it is on this server's history, and a rewind removes
+ *      all logical slots.
  *  (5) Replay never waits long for a copy: this process exits, and is started again.
  *
  * Whatever this process waits for, it waits for in a place of its own: the
@@ -123,13 +124,12 @@ slot_copier_nap(int ms, int socket, int events)
 
 /*
  * Only the list of slots has changed.  The copies that are still wanted keep their state, so that
- * new slots do not delay them.  Returns whether all are still wanted.
+ * new slots do not delay them.
  */
-static bool
+static void
 carry_over(Copy *fresh, int n_fresh)
 {
 	NameIndex index = { 0 };
-	bool has_all = true;
 
 	for (int i = 0; i < copier.n_copies; i++)
 	{
@@ -139,10 +139,9 @@ carry_over(Copy *fresh, int n_fresh)
 		if (copy != NULL && memcmp(&copy->wish, &old->wish, sizeof(SlotWish)) == 0)
 			*copy = *old;
 		else
-			has_all = false;
+			slot_copy_abandon(old->wish.name);
 	}
 	name_index_clear(&index);
-	return has_all;
 }
 
 /* What the worker wants now. */
@@ -156,7 +155,6 @@ read_wishes(void)
 	char		password[sizeof(share->password)];
 	int			n;
 	uint64 source;
-	bool has_all = false;
 
 	LWLockAcquire(patroni_shared_memory()->lock, LW_SHARED);
 	if (share->number == copier.number)
@@ -178,12 +176,12 @@ read_wishes(void)
 	slot_leader_set(conninfo, password);
 	explicit_bzero(password, sizeof(password));
 	source = name_hash(name_hash(NAME_HASH_START, conninfo), copier.held_by);
-	if (source == copier.source)
-		has_all = carry_over(fresh, n);
-	copier.source = source;
 	/* copies that were not safe are begun anew: the leader may be another one */
-	if (!has_all)
+	if (source == copier.source)
+		carry_over(fresh, n);
+	else
 		ReplicationSlotCleanup(COMPAT_SLOT_CLEANUP_ARGUMENT);
+	copier.source = source;
 	if (copier.copies != NULL)
 		pfree(copier.copies);
 	copier.copies = fresh;

@@ -64,6 +64,17 @@ slot_copy_restart_lsn(const char *name)
 	return look_here(name, &here, &is_ours) ? here.restart_lsn : InvalidXLogRecPtr;
 }
 
+/* The copy is no longer wanted.  Drop it if it is temporary; the worker drops the others. */
+void
+slot_copy_abandon(const char *name)
+{
+	ReplicationSlotPersistentData here;
+	bool is_ours;
+
+	if (look_here(name, &here, &is_ours) && is_ours && here.persistency == RS_TEMPORARY)
+		ReplicationSlotDrop(name, true);
+}
+
 static XLogRecPtr
 replayed(TimeLineID *timeline)
 {
@@ -135,10 +146,15 @@ put_values(const Remote *remote)
 	SpinLockRelease(&MyReplicationSlot->mutex);
 	ReplicationSlotMarkDirty();
 	ReplicationSlotSave();
-	/* only what is on disk may let rows go */
+	/*
+	 * Only what is on disk may let rows go.  The lock keeps a concurrent
+	 * ReplicationSlotsComputeRequiredXmin() (slot.c) from storing a result without a new copy.
+	 */
+	LWLockAcquire(ReplicationSlotControlLock, LW_EXCLUSIVE);
 	SpinLockAcquire(&MyReplicationSlot->mutex);
 	MyReplicationSlot->effective_catalog_xmin = remote->catalog_xmin;
 	SpinLockRelease(&MyReplicationSlot->mutex);
+	LWLockRelease(ReplicationSlotControlLock);
 	ReplicationSlotsComputeRequiredXmin(false);
 	ReplicationSlotsComputeRequiredLSN();
 }
@@ -167,14 +183,14 @@ begin_copy(Copy *copy, const Remote *remote, int64 now_ms)
 	memset(&MyReplicationSlot->data.plugin, 0, sizeof(NameData));
 	strlcpy(NameStr(MyReplicationSlot->data.plugin), remote->plugin, NAMEDATALEN);
 	SpinLockRelease(&MyReplicationSlot->mutex);
-	put_values(remote);
-	if (!slot_access_has_wal(remote->restart_lsn))
+	if (!slot_access_reserve_wal(remote->restart_lsn))
 	{
 		ReplicationSlotRelease();
 		ReplicationSlotDrop(copy->wish.name, true);
 		strlcpy(copy->problem, NO_WAL, sizeof(copy->problem));
 		return false;
 	}
+	put_values(remote);
 	if (remote->snapshot != NULL)
 		write_snapshot(remote->restart_lsn, remote->snapshot);
 	ReplicationSlotRelease();
@@ -188,16 +204,22 @@ begin_copy(Copy *copy, const Remote *remote, int64 now_ms)
 /*
  * Take the leader's values over, if they are newer.  They are older after a crash or a change of the
  * leader.  The copy remains usable then, because the consumer has confirmed its position.
+ *
+ * The restart_lsn and catalog_xmin that suffice for a position suffice for all later ones, so the
+ * copy keeps its own if they are newer.  A slot that was created again can have an older
+ * catalog_xmin than its predecessor (GetOldestSafeDecodingTransactionId() in procarray.c).
  */
 static void
-update_copy(Copy *copy, const Remote *remote, const ReplicationSlotPersistentData *here)
+update_copy(Copy *copy, Remote *remote, const ReplicationSlotPersistentData *here)
 {
 	/* new values would make an invalidated copy look usable, although its WAL may be gone */
 	if (here->restart_lsn == InvalidXLogRecPtr)
 		return;
-	if (remote->restart_lsn < here->restart_lsn || remote->confirmed_lsn < here->confirmed_flush ||
-		TransactionIdPrecedes(remote->catalog_xmin, here->catalog_xmin))
+	if (remote->confirmed_lsn < here->confirmed_flush)
 		return;
+	remote->restart_lsn = Max(remote->restart_lsn, here->restart_lsn);
+	if (TransactionIdPrecedes(remote->catalog_xmin, here->catalog_xmin))
+		remote->catalog_xmin = here->catalog_xmin;
 	if (remote->restart_lsn == here->restart_lsn && remote->confirmed_lsn == here->confirmed_flush &&
 		remote->catalog_xmin == here->catalog_xmin && remote->two_phase_at == here->two_phase_at &&
 		remote->is_two_phase == here->two_phase)
@@ -268,6 +290,8 @@ why_not(const Copy *copy, const Remote *remote)
 {
 	if (!remote->exists)
 		return "the leader has no such slot";
+	if (remote->mark.origin == SLOT_ORIGIN_LOCAL || remote->mark.origin == SLOT_ORIGIN_COPY)
+		return "the leader has another slot of this name";
 	if (remote->is_lost)
 		return "the leader's slot is invalidated: required WAL or rows were removed";
 	if (remote->is_two_phase && remote->two_phase_at == InvalidXLogRecPtr)
@@ -281,6 +305,51 @@ why_not(const Copy *copy, const Remote *remote)
 	return NULL;
 }
 
+static bool
+has_same_type(const ReplicationSlotPersistentData *here, const Remote *remote)
+{
+	return here->database == remote->database_id &&
+		   strcmp(NameStr(here->plugin), remote->plugin) == 0;
+}
+
+/*
+ * Has a consumer created the slot on this standby?  One without a mark can also be a copy that
+ * 1.5.0 has made, but that begins before the position of the leader's slot.
+ */
+static bool
+is_local(const ReplicationSlotPersistentData *here, SlotMark mark, const Remote *remote)
+{
+	if (mark.origin != SLOT_ORIGIN_UNKNOWN)
+		return mark.origin == SLOT_ORIGIN_LOCAL;
+	return remote->mark.generation != 0 && here->persistency == RS_PERSISTENT &&
+		   (!has_same_type(here, remote) || here->restart_lsn > remote->confirmed_lsn);
+}
+
+/* Is the copy that of an earlier slot, and cannot be advanced to the leader's present one? */
+static bool
+is_obsolete(const ReplicationSlotPersistentData *here, SlotMark mark, const Remote *remote)
+{
+	return !has_same_type(here, remote) || (mark.generation != 0 && remote->mark.generation != 0 &&
+											mark.generation != remote->mark.generation &&
+											here->confirmed_flush > remote->confirmed_lsn);
+}
+
+/* Record of which slot this is a copy.  Without keep_logical_slots, declared slots have no marks. */
+static bool
+mark_copy(Copy *copy, SlotMark mark, const Remote *remote)
+{
+	bool is_due = remote->mark.generation != 0
+					  ? mark.generation != remote->mark.generation
+					  : mark.origin == SLOT_ORIGIN_UNKNOWN && copy->wish.plugin[0] == '\0';
+
+	if (!is_due ||
+		slot_mark_write(copy->wish.name, (SlotMark){ SLOT_ORIGIN_COPY, remote->mark.generation }))
+		return true;
+	snprintf(copy->problem, sizeof(copy->problem), "could not write its file \"%s\": %m",
+			 SLOT_MARK_FILE);
+	return false;
+}
+
 /* One round for one slot. */
 void
 slot_copy_keep(Copy *copy, Remote *remote, const char *held_by)
@@ -289,6 +358,7 @@ slot_copy_keep(Copy *copy, Remote *remote, const char *held_by)
 	ReplicationSlotPersistentData here;
 	bool		is_ours = true;
 	bool		is_here = look_here(copy->wish.name, &here, &is_ours);
+	SlotMark mark = slot_mark_read(copy->wish.name);
 	TimeLineID	timeline;
 	int64		now_ms;
 
@@ -305,6 +375,8 @@ slot_copy_keep(Copy *copy, Remote *remote, const char *held_by)
 	if (problem == NULL && is_here &&
 		(here.database == InvalidOid || !is_ours))
 		problem = "a slot of this name is in use here";
+	if (problem == NULL && is_here && is_local(&here, mark, remote))
+		problem = "another slot of this name was created on this member";
 	if (problem == NULL && !is_here && replayed(NULL) > remote->restart_lsn &&
 		!slot_access_has_wal(remote->restart_lsn))
 		problem = NO_WAL;
@@ -316,13 +388,13 @@ slot_copy_keep(Copy *copy, Remote *remote, const char *held_by)
 		strlcpy(copy->problem, problem, sizeof(copy->problem));
 		return;
 	}
-	if (is_here &&
-		(here.database != remote->database_id || strcmp(NameStr(here.plugin), remote->plugin) != 0))
+	if (is_here && is_obsolete(&here, mark, remote))
 	{
 		ReplicationSlotDrop(copy->wish.name, true);
 		ereport(LOG,
 				(errmsg("dropped logical replication slot \"%s\" to copy it again", copy->wish.name),
-				 errdetail("The leader's slot now has a different database or plugin.")));
+				 errdetail("The leader's slot was dropped and created again.")));
+		mark = (SlotMark){ 0 };
 		copy->since_ms = 0;
 		is_here = false;
 	}
@@ -347,5 +419,6 @@ slot_copy_keep(Copy *copy, Remote *remote, const char *held_by)
 		update_copy(copy, remote, &here);
 	else if (!begin_copy(copy, remote, now_ms))
 		return;
-	judge_copy(copy, remote, held_by, now_ms);
+	if (mark_copy(copy, mark, remote))
+		judge_copy(copy, remote, held_by, now_ms);
 }

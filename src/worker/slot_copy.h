@@ -13,6 +13,7 @@
 
 #include "access/xlogdefs.h"
 
+#include "backend/slot_mark.h"
 #include "backend/slots.h"
 
 /* The leader's slot, at one moment. */
@@ -31,6 +32,7 @@ typedef struct Remote
 	XLogRecPtr	restart_lsn;
 	XLogRecPtr	confirmed_lsn;
 	XLogRecPtr two_phase_at;
+	SlotMark mark;
 	const char *snapshot;		/* hexadecimal; NULL: none at restart_lsn, or known */
 } Remote;
 
@@ -56,6 +58,7 @@ extern void slot_leader_find(const LeaderSlots *slots, const char *name, Remote 
 
 /* slot_copy.c: the copies on this server */
 extern void slot_copy_begin_round(void);
+extern void slot_copy_abandon(const char *name);
 extern void slot_copy_keep(Copy *copy, Remote *remote, const char *held_by);
 extern XLogRecPtr slot_copy_restart_lsn(const char *name);	/* 0: there is none */
 

@@ -29,17 +29,24 @@
 #include "cluster/application_name.h"
 #include "cluster/name_index.h"
 #include "ha/fitness.h"
+#include "ha/slots.h"
+#include "node/baton.h"
 #include "node/isolation_watch.h"
 #include "postgres/backup/archive_backlog.h"
 #include "postgres/postgres_files.h"
 #include "backend/compat.h"
+#include "backend/slot_gate.h"
+#include "backend/slot_mark.h"
 #include "worker/slot_access.h"
 #include "worker/slot_lists.h"
 
 #define START_EVERY_MS		2000	/* a process that does not come up is not started without end */
 #define AFTER_FAILURE_MS	500		/* between a slot that could not be created and the next */
 
+#define HOLD_EVERY_MS 1000
+
 static int64 copier_started_ms;
+static uint64 n_changes_seen; /* SlotGate.n_changes before the last look */
 
 /* Logical slots are created one after the other, each by a process of its own. */
 static struct
@@ -80,7 +87,7 @@ add_reports(HaPostgres *now)
 			continue;
 		if (wish != NULL && wish - lists.wishes < *lists.n_reports)
 			strlcpy(slot->problem, lists.reports[wish - lists.wishes].problem, sizeof(slot->problem));
-		else if (!slot->is_native)
+		else if (!slot->is_native && slot->mark.origin != SLOT_ORIGIN_LOCAL)
 			strlcpy(slot->problem, "it has not been compared with the leader's yet", sizeof(slot->problem));
 	}
 	LWLockRelease(shared->lock);
@@ -104,6 +111,94 @@ find_consumers_ahead(HaPostgres *now)
 	}
 }
 
+/* Read the marks of the logical slots, and store those that change. */
+static void
+update_marks(const Worker *worker, HaPostgres *now)
+{
+	static int64 wall_ms;
+	SlotFacts facts = ha_slots_facts(host_node(worker->host));
+
+	facts.postgres = now;
+	if (!baton_is_held(worker->host))
+		facts.view = NULL;
+	wall_ms = Max(wall_ms + 1, clock_wall_ms());
+	for (int i = 0; i < now->n_slots; i++)
+	{
+		HaSlot *slot = &now->slots[i];
+		SlotMark mark;
+
+		if (!slot->is_logical)
+			continue;
+		/* field by field, because observations are compared with their padding */
+		mark = slot_mark_read(slot->name);
+		slot->mark.origin = mark.origin;
+		slot->mark.generation = mark.generation;
+		/* the copier's copy of a failover slot remains one until the promotion has been judged */
+		if (mark.origin == SLOT_ORIGIN_COPY && !now->is_in_recovery && !COMPAT_SYNCS_SLOTS() &&
+			facts.settings->keep_logical_slots && !slot_is_ignored(facts.configs, slot))
+			slot->is_native = false;
+		if (!facts.settings->use_slots)
+			continue;
+		mark = slot_next_mark(&facts, slot, wall_ms);
+		/* on a full volume, the engine derives the origin in each step, and the next look retries */
+		if ((mark.origin == slot->mark.origin && mark.generation == slot->mark.generation) ||
+			!slot_mark_write(slot->name, mark))
+			continue;
+		slot->mark.origin = mark.origin;
+		slot->mark.generation = mark.generation;
+	}
+	name_index_clear(&facts.listed);
+}
+
+/* A member that relays feedback is left out, because its own slots would raise the value again. */
+static void
+hold_rows_for_copies(const ClusterView *view)
+{
+	static int64 held_ms;
+
+	if (view == NULL || clock_now_ms() < held_ms + HOLD_EVERY_MS)
+		return;
+	held_ms = clock_now_ms();
+	for (int i = 0; i < view->n_members; i++)
+	{
+		bool relays = false;
+		char name[64];
+
+		for (int k = 0; k < view->n_members; k++)
+			relays |= strcmp(view->members[k].tags.replicatefrom, view->members[i].name) == 0;
+		member_slot_name(view->members[i].name, name);
+		if (!relays)
+			slot_access_hold_rows(name);
+	}
+}
+
+/* Set the mode of slot_gate.c before a look.  Returns whether changes may still be confirmed. */
+static bool
+set_gate(const Worker *worker)
+{
+	const HaNode *node = host_node(worker->host);
+	const HaSettings *settings = ha_slots_facts(node).settings;
+	SlotGate *gate = slot_gate();
+
+	if (atomic_load(&gate->mode) == SLOT_GATE_SWITCHOVER &&
+		(!baton_is_held(worker->host) || ha_goal(node) == HA_GOAL_SWITCHOVER))
+		return false;
+	if (!settings->use_slots || !settings->keep_logical_slots)
+		atomic_store(&gate->mode, SLOT_GATE_OFF);
+	else if (baton_is_held(worker->host) && ha_slots_await_switchover(node))
+		atomic_store(&gate->mode, SLOT_GATE_SWITCHOVER);
+	else
+		atomic_store(&gate->mode, SLOT_GATE_ON);
+	return true;
+}
+
+/* Does a backend wait for the next look? */
+bool
+slot_keeper_is_awaited(void)
+{
+	return atomic_load(&slot_gate()->n_changes) != n_changes_seen;
+}
+
 /* Fill in the slots of this server; "now" has room for max_replication_slots. */
 void
 slot_keeper_look(const Worker *worker, HaPostgres *now)
@@ -114,7 +209,10 @@ slot_keeper_look(const Worker *worker, HaPostgres *now)
 	/* the copier then treats a failover slot like any other */
 	bool copies_native = now->is_in_recovery && settings != NULL &&
 						 settings->ha.keep_logical_slots && !COMPAT_SYNCS_SLOTS();
+	bool confirms = set_gate(worker);
+	XLogRecPtr removed_lsn = now->is_in_recovery ? slot_access_removed_lsn() : InvalidXLogRecPtr;
 
+	n_changes_seen = atomic_load(&slot_gate()->n_changes);
 	ha_postgres_clear_slots(now);
 	if (max_replication_slots <= 0)
 		return;
@@ -138,7 +236,9 @@ slot_keeper_look(const Worker *worker, HaPostgres *now)
 			seen->is_logical = SlotIsLogical(slot);
 			seen->is_native =
 				COMPAT_SLOT_IS_NATIVE(slot) && (!copies_native || COMPAT_SLOT_IS_SYNCED(slot));
-			seen->is_lost = COMPAT_SLOT_IS_LOST(slot);
+			seen->is_lost =
+				COMPAT_SLOT_IS_LOST(slot) || (slot->data.restart_lsn != InvalidXLogRecPtr &&
+											  slot->data.restart_lsn < removed_lsn);
 			seen->is_copying = slot->data.persistency == RS_TEMPORARY;
 			seen->has_xmin = !seen->is_logical &&
 				(TransactionIdIsValid(slot->data.xmin) || TransactionIdIsValid(slot->data.catalog_xmin));
@@ -152,10 +252,16 @@ slot_keeper_look(const Worker *worker, HaPostgres *now)
 		seen->plugin[sizeof(seen->plugin) - 1] = '\0';
 	}
 	LWLockRelease(ReplicationSlotControlLock);
+	if (has_logical)
+		update_marks(worker, now);
 	if (has_logical && worker->has_shared)
 		add_reports(now);
 	if (has_logical && !now->is_in_recovery)
 		find_consumers_ahead(now);
+	if (has_logical && !now->is_in_recovery && settings != NULL && settings->ha.keep_logical_slots)
+		hold_rows_for_copies(host_view(worker->host));
+	if (confirms)
+		atomic_store(&slot_gate()->n_seen, n_changes_seen);
 }
 
 /* Could this standby become primary? */
@@ -324,9 +430,7 @@ slot_keeper_advance(const HaAction *action)
 	else if (action->lsn != InvalidXLogRecPtr && action->lsn < before && RecoveryInProgress() &&
 			 slot_access_has_wal(action->lsn))
 	{
-		/* retain it and check again, as ReplicationSlotReserveWal() does */
-		set_restart_lsn(action->lsn);
-		if (slot_access_has_wal(action->lsn))
+		if (slot_access_reserve_wal(action->lsn))
 			ReplicationSlotSave();
 		else
 			set_restart_lsn(before);

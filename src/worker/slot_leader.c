@@ -201,12 +201,14 @@ slot_leader_read(const Copy *copies, int n_copies, const char *held_by, bool is_
 					 " 0, %d, true), 'hex') END,"
 					 " pg_catalog.left(pg_catalog.pg_walfile_name(pg_catalog.pg_current_wal_insert_lsn()), 8),"
 					 " %s, CASE WHEN s.two_phase THEN pg_catalog.encode(pg_catalog.pg_read_binary_file("
-					 "'pg_replslot/' || s.slot_name || '/state', %d, %d, true), 'hex') END"
+					 "'pg_replslot/' || s.slot_name || '/state', %d, %d, true), 'hex') END,"
+					 " pg_catalog.encode(pg_catalog.pg_read_binary_file('pg_replslot/' || s.slot_name ||"
+					 " '/" SLOT_MARK_FILE "', 0, %d, true), 'escape')"
 					 " FROM pg_catalog.pg_replication_slots s JOIN (VALUES ",
 					 version >= 160000 ? "s.wal_status = 'lost' OR s.conflicting" : "s.wal_status = 'lost'",
 					 version >= 140000 ? "s.two_phase" : "false", is_native ? "false" : "true", SNAPSHOT_FILE_MAX,
 					 version >= 170000 ? "s.failover" : "false", (int) TWO_PHASE_AT_OFFSET,
-					 (int) sizeof(XLogRecPtr));
+					 (int) sizeof(XLogRecPtr), SLOT_MARK_MAX);
 	for (int i = 0; i < n_copies; i++)
 	{
 		XLogRecPtr	known = slot_copy_restart_lsn(copies[i].wish.name);
@@ -247,6 +249,7 @@ slot_leader_find(const LeaderSlots *result, const char *name, Remote *remote)
 		remote->timeline = (TimeLineID) strtoul(PQgetvalue(result, row, 11), NULL, 16);
 		remote->is_failover = strcmp(PQgetvalue(result, row, 12), "t") == 0;
 		remote->two_phase_at = stored_lsn_value(result, row, 13);
+		remote->mark = slot_mark_parse(PQgetvalue(result, row, 14));
 		return;
 	}
 }

@@ -28,6 +28,8 @@
 #include "postgres/backup/archive_backlog.h"
 #include "worker/archive_keeper.h"
 
+#define STALLED_SECONDS 3600
+
 /* For what WAL is retained.  The cluster can rebuild the first two. */
 typedef enum HolderKind
 {
@@ -77,7 +79,7 @@ list_slots(int *count)
 							 .lsn = slot->data.restart_lsn,
 							 .xmin = older_xid(slot->data.xmin, slot->data.catalog_xmin),
 							 .pid = COMPAT_SLOT_PID(slot),
-							 .is_synced = COMPAT_SLOT_IS_NATIVE(slot),
+							 .is_synced = COMPAT_SLOT_IS_SYNCED(slot),
 							 .is_temporary = slot->data.persistency != RS_PERSISTENT };
 		SpinLockRelease(&slot->mutex);
 	}
@@ -91,20 +93,16 @@ is_for_archive(const WalHolder *holder)
 	return NameStr(holder->slot)[0] == '\0' || strcmp(NameStr(holder->slot), ARCHIVE_SLOT) == 0;
 }
 
-/* "kind" is what patroni.slot shows. */
 static HolderKind
-classify(const Worker *worker, const WalHolder *holder, const char *kind)
+classify(const Worker *worker, const WalHolder *holder, SlotRole role)
 {
 	bool is_standby = worker->end.look.now.is_in_recovery;
-	bool is_copied = strcmp(kind, "foreign") != 0 && strcmp(kind, "ignored") != 0;
 
 	if (is_for_archive(holder))
 		return is_standby && NameStr(holder->slot)[0] != '\0' ? HOLDER_SPARE : HOLDER_ARCHIVE;
-	if (strcmp(kind, "member") == 0 || strcmp(kind, "retained") == 0 ||
-		strcmp(NameStr(holder->slot), SITE_LINK_NAME) == 0)
+	if (role == SLOT_ROLE_CLUSTER)
 		return is_standby && holder->pid == 0 ? HOLDER_SPARE : HOLDER_MEMBER;
-	if (is_standby &&
-		(holder->is_synced || (is_copied && (holder->pid == 0 || holder->is_temporary))))
+	if (is_standby && (holder->is_synced || role == SLOT_ROLE_COPY))
 		return HOLDER_SPARE;
 	return HOLDER_USER;
 }
@@ -119,7 +117,7 @@ classify_all(const Worker *worker, WalHolder *list, int count, XLogRecPtr end)
 
 	for (int i = 0; i < count; i++)
 	{
-		const char *kind = "foreign";
+		const HaSlotReport *row = NULL;
 
 		list[i].kind = HOLDER_MEMBER;
 		if (list[i].lsn + wal_segment_size > end &&
@@ -132,9 +130,9 @@ classify_all(const Worker *worker, WalHolder *list, int count, XLogRecPtr end)
 		}
 		for (int k = 0; k < n_rows; k++)
 			if (strcmp(rows[k].name, NameStr(list[i].slot)) == 0)
-				kind = rows[k].kind;
-		list[i].kind = classify(worker, &list[i], kind);
-		list[i].is_declared = strcmp(kind, "permanent") == 0;
+				row = &rows[k];
+		list[i].kind = classify(worker, &list[i], row != NULL ? row->role : SLOT_ROLE_USER);
+		list[i].is_declared = row != NULL && strcmp(row->kind, "permanent") == 0;
 	}
 }
 
@@ -149,6 +147,35 @@ keep_older(const WalHolder **oldest, const WalHolder *holder)
 {
 	if (*oldest == NULL || holder->lsn < (*oldest)->lsn)
 		*oldest = holder;
+}
+
+/* Seconds since the segment with this position was last written; 0 if that is not known. */
+static int64
+age_of_wal(const Worker *worker, XLogRecPtr lsn)
+{
+	char name[ARCHIVE_NAME_MAX];
+	struct stat status;
+
+	(void) archive_segment_name(&worker->end.look.now, (uint32) wal_segment_size,
+								lsn / wal_segment_size, name);
+	if (stat(psprintf(XLOGDIR "/%s", name), &status) != 0)
+		return 0;
+	return Max(time(NULL) - status.st_mtime, 0);
+}
+
+static int64
+age_of_xmin(const WalHolder *holder)
+{
+	return holder != NULL && TransactionIdIsValid(holder->xmin)
+			   ? (int32) (ReadNextTransactionId() - holder->xmin)
+			   : 0;
+}
+
+/* A consumer that is connected but confirms nothing retains as much as one that is away. */
+static bool
+is_stalled(const Worker *worker, const WalHolder *holder)
+{
+	return !holder->is_temporary && age_of_wal(worker, holder->lsn) >= STALLED_SECONDS;
 }
 
 /* Fill in the result.  May raise an ERROR. */
@@ -174,7 +201,7 @@ wal_holders_find(const Worker *worker, WalHolders *holders)
 		holder->lsn = Min(Max(holder->lsn, holders->on_disk), holders->end);
 		keep_older(&oldest, holder);
 		keep_older(holder->kind <= HOLDER_SPARE ? &holders->own : &holders->user, holder);
-		if (holder->kind != HOLDER_USER || holder->pid != 0)
+		if (holder->kind != HOLDER_USER || (holder->pid != 0 && !is_stalled(worker, holder)))
 			continue;
 		keep_older(&holders->idle, holder);
 		if (TransactionIdIsValid(holder->xmin) &&
@@ -265,28 +292,6 @@ wal_holders_release(Worker *worker, const WalHolders *holders, const WalHolder *
 	return true;
 }
 
-/* Seconds since the segment with this position was last written; 0 if that is not known. */
-static int64
-age_of_wal(const Worker *worker, XLogRecPtr lsn)
-{
-	char name[ARCHIVE_NAME_MAX];
-	struct stat status;
-
-	(void) archive_segment_name(&worker->end.look.now, (uint32) wal_segment_size,
-								lsn / wal_segment_size, name);
-	if (stat(psprintf(XLOGDIR "/%s", name), &status) != 0)
-		return 0;
-	return Max(time(NULL) - status.st_mtime, 0);
-}
-
-static int64
-age_of_xmin(const WalHolder *holder)
-{
-	return holder != NULL && TransactionIdIsValid(holder->xmin)
-			   ? (int32) (ReadNextTransactionId() - holder->xmin)
-			   : 0;
-}
-
 /*
  * Record the most harmful of the users' idle slots, for the verdict.  Autovacuum cannot finish
  * freezing beyond autovacuum_freeze_max_age, which by default is a tenth of the way to a wraparound.
@@ -299,7 +304,7 @@ wal_holders_report_idle(Worker *worker, const WalHolders *holders)
 		age_of_xmin(holders->idle_rows) > Min(autovacuum_freeze_max_age, 1 << 29);
 	const WalHolder *slot = delays_freezing ? holders->idle_rows : holders->idle;
 
-	if (slot == NULL || worker->end.look.now.is_in_recovery)
+	if (slot == NULL)
 	{
 		lease_text_write(&shared->drop_command, "");
 		return;
@@ -309,7 +314,8 @@ wal_holders_report_idle(Worker *worker, const WalHolders *holders)
 	atomic_store(&shared->n_transactions, age_of_xmin(slot));
 	atomic_store(&shared->delays_freezing, delays_freezing);
 	lease_text_write(&shared->drop_command,
-					 psprintf("%sSELECT pg_drop_replication_slot('%s')",
+					 psprintf("%s%sSELECT pg_drop_replication_slot('%s')",
+							  slot->pid != 0 ? "stop its consumer, " : "",
 							  slot->is_declared ? "remove it from slots, and " : "",
 							  NameStr(slot->slot)));
 }

@@ -65,6 +65,7 @@ typedef struct Server
 	bool nofailover;
 	bool is_delayed;	   /* it does not stream after a start */
 	bool rejects_settings; /* it starts only with the previous ones */
+	const char *missing_slot;
 	bool is_dead;
 	bool is_requested; /* it executes the request in its key */
 	int n_starts;
@@ -189,7 +190,8 @@ status_of(int index)
 	json_object_set_new(status, "pending_restart_reason", reasons);
 	json_object_set_new(
 		status, "patroni_bgw",
-		json_pack("{s:b, s:s*}", "replay_delayed", server->is_delayed, "previous_settings",
+		json_pack("{s:s*, s:b, s:s*}", "missing_slot", server->missing_slot, "replay_delayed",
+				  server->is_delayed, "previous_settings",
 				  server->rejects_settings && server->n_starts > 0 ? "huge_pages" : NULL));
 	if (server->is_delayed && server->n_starts > 0 && server->phase == CAUGHT_UP)
 		json_object_set_new(status, "progress", json_string(PROGRESS_APPLY_DELAY));
@@ -309,6 +311,8 @@ run_switchover(void)
 		return;
 	}
 	assert_int_not_equal(candidate, NONE);
+	if (world.servers[candidate].missing_slot != NULL)
+		return;
 	world.n_switchovers++;
 	add_to_order('A' + world.primary);
 	stop_for_restart(world.primary);
@@ -583,6 +587,18 @@ test_rejected_settings(void **state)
 	}
 }
 
+/* The text of a timeout is that of the wait. */
+static void
+test_missing_slot(void **state)
+{
+	(void) state;
+	create_world(2, 0, 0, false);
+	world.servers[1].missing_slot = "\"feed\": it has not been copied yet";
+	expect_restart("failed",
+				   "waiting for the switchover from \"a\"; \"b\" lacks replication slot \"feed\"",
+				   "b");
+}
+
 static void
 test_delayed_standby(void **state)
 {
@@ -732,6 +748,7 @@ main(void)
 		cmocka_unit_test(test_order),
 		cmocka_unit_test(test_rejected_settings),
 		cmocka_unit_test(test_delayed_standby),
+		cmocka_unit_test(test_missing_slot),
 		cmocka_unit_test(test_every_fault_at_every_moment),
 		cmocka_unit_test(test_stop_and_start),
 		cmocka_unit_test(test_start_after_canceled_stop),

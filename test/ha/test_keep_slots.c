@@ -495,7 +495,9 @@ lists_undeclared_slots(void **state)
 {
 	(void) state;
 	start_keeping(start_leader, NULL);
-	add_logical("pg_16400_sync_16390_7");
+	settings.is_citus = true;
+	tell_settings();
+	add_logical("citus_shard_move_slot_1_10_7");
 	add_logical("sub");
 	assert_non_null(strstr(publish_status(), "\"user_slots\":{\"sub\":" KEPT "}"));
 	remove_last_slot();
@@ -593,8 +595,8 @@ drops_unlisted_copies(void **state)
 	for (int is_paused = 0; is_paused <= 1; is_paused++)
 	{
 		start_keeping(start_follower, SUB_IS(KEPT));
-		add_logical("sub");
-		add_logical("local");
+		add_logical("sub")->mark.origin = SLOT_ORIGIN_COPY;
+		add_logical("local")->mark.origin = SLOT_ORIGIN_LOCAL;
 		tell_postgres();
 		settings.is_paused = is_paused;
 		use_slots("", is_paused ? "" : "[{\"name\":\"sub\"},{\"name\":\"local\"}]");
@@ -608,6 +610,166 @@ drops_unlisted_copies(void **state)
 			assert_false(seen[i].kind == HA_DROP_SLOT && strcmp(seen[i].slot, "local") == 0);
 		settings.is_paused = false;
 	}
+}
+
+#define KEPT_5	 "{\"kind\":\"kept\",\"generation\":5}"
+#define NO_SLOTS "{\"optime\":83886080,\"slots\":{}}"
+
+static void
+keeps_slots_of_any_name(void **state)
+{
+	const char *status;
+
+	(void) state;
+	start_keeping(start_leader, NULL);
+	add_logical("pg_16400_sync_16390_7");
+	add_logical("citus_shard_x");
+	add_logical("node2");
+	tell_postgres();
+	tick(1000);
+	assert_int_equal(count(HA_DROP_SLOT), 0);
+	assert_true(reports(CONCERN_SLOT_MISSING));
+	status = publish_status();
+	assert_non_null(strstr(status, "\"pg_16400_sync_16390_7\":" KEPT));
+	assert_non_null(strstr(status, "\"citus_shard_x\":" KEPT));
+}
+
+/* Slots of the same name are treated according to their marks. */
+static void
+decides_by_the_mark(void **state)
+{
+	static const struct
+	{
+		void (*start)(HaHome);
+		const char *status;
+		SlotMark mark;
+		SlotOrigin next;
+		bool is_dropped;
+		bool is_reported;
+	} table[] = {
+		{ start_follower, NO_SLOTS, { SLOT_ORIGIN_UNKNOWN, 0 }, SLOT_ORIGIN_LOCAL, false, false },
+		{ start_follower, NO_SLOTS, { SLOT_ORIGIN_PRIMARY, 5 }, SLOT_ORIGIN_COPY, true, false },
+		{ start_follower,
+		  "{\"optime\":1}",
+		  { SLOT_ORIGIN_COPY, 5 },
+		  SLOT_ORIGIN_COPY,
+		  false,
+		  false },
+		{ start_follower, SUB_IS(KEPT_5), { SLOT_ORIGIN_COPY, 5 }, SLOT_ORIGIN_COPY, false, false },
+		{ start_follower, SUB_IS(KEPT_5), { SLOT_ORIGIN_COPY, 4 }, SLOT_ORIGIN_COPY, false, true },
+		{ start_follower,
+		  SUB_IS(KEPT_5),
+		  { SLOT_ORIGIN_LOCAL, 0 },
+		  SLOT_ORIGIN_LOCAL,
+		  false,
+		  true },
+		{ start_leader, NO_SLOTS, { SLOT_ORIGIN_COPY, 5 }, SLOT_ORIGIN_COPY, true, false },
+		{ start_leader, NULL, { SLOT_ORIGIN_COPY, 5 }, SLOT_ORIGIN_PRIMARY, false, false },
+		{ start_leader, NO_SLOTS, { SLOT_ORIGIN_LOCAL, 0 }, SLOT_ORIGIN_PRIMARY, false, false },
+		{ start_leader,
+		  SUB_IS(KEPT_5),
+		  { SLOT_ORIGIN_COPY, 5 },
+		  SLOT_ORIGIN_PRIMARY,
+		  false,
+		  false },
+		{ start_leader, SUB_IS(KEPT_5), { SLOT_ORIGIN_COPY, 4 }, SLOT_ORIGIN_COPY, false, true },
+		{ start_leader, SUB_IS(KEPT_5), { SLOT_ORIGIN_LOCAL, 0 }, SLOT_ORIGIN_LOCAL, false, true },
+	};
+
+	(void) state;
+	for (size_t i = 0; i < sizeof(table) / sizeof(table[0]); i++)
+	{
+		SlotFacts facts;
+		SlotOrigin next;
+
+		start_keeping(table[i].start, table[i].status);
+		postgres.version_num = 170000;
+		add_logical("sub")->mark = table[i].mark;
+		tell_postgres();
+		tick(1000);
+		tick(postgres.is_in_recovery ? HA_SLOT_ENDANGERED_MS : 2 * settings.loop_wait_ms);
+		facts = ha_slots_facts(node);
+		next = slot_origin(&facts, &postgres.slots[0]);
+		name_index_clear(&facts.listed);
+		if (next != table[i].next || (count(HA_DROP_SLOT) > 0) != table[i].is_dropped ||
+			(reports(CONCERN_SLOT_LOST) || reports(CONCERN_SLOT_ENDANGERED)) !=
+				table[i].is_reported)
+			fail_msg("row %zu: origin %d, %d drops", i, next, count(HA_DROP_SLOT));
+	}
+}
+
+/* The leader's own list arrives late, or is from its last worker, and names a dropped slot. */
+static void
+reports_no_dropped_slot(void **state)
+{
+	char text[HA_REASON_MAX];
+
+	(void) state;
+	for (int is_own = 0; is_own <= 1; is_own++)
+	{
+		start_keeping(start_leader, NULL);
+		snprintf(postgres.data_id, sizeof(postgres.data_id), "%s", is_own ? "a1" : "b2");
+		tell_postgres();
+		snprintf(text, sizeof(text), "{\"slots_data_id\":\"a1\",%s", &SUB_IS(KEPT)[1]);
+		set_key("status", text);
+		tell_view();
+		tick(1000);
+		assert_int_equal(reports(CONCERN_SLOT_LOST), !is_own);
+	}
+	/* nor may the next leader find it there */
+	assert_true(ha_slots_would_be_lost(node, &(HaPeer){ .slot_list = 1 }, text));
+	(void) publish_status();
+	assert_false(ha_slots_would_be_lost(node, &(HaPeer){ .slot_list = 1 }, text));
+}
+
+/* A subscription that copies many small tables always has a slot that is not copied yet. */
+static void
+is_not_endangered_by_new_slots(void **state)
+{
+	char status[200];
+
+	(void) state;
+	start_keeping(start_follower, NULL);
+	for (int i = 0; i < 2 * HA_SLOT_ENDANGERED_MS / 1000; i++)
+	{
+		snprintf(status, sizeof(status),
+				 "{\"slots\":{\"s%d\":1200},\"user_slots\":{\"s%d\":" KEPT "}}", i, i);
+		set_key("status", status);
+		tell_view();
+		tick(1000);
+		assert_false(reports(CONCERN_SLOT_ENDANGERED));
+		forget();
+	}
+}
+
+/* A declared slot is created again after a restore, but only its consumer ends the report. */
+static void
+reports_slots_of_replaced_data(void **state)
+{
+	char *status;
+	HaSlot *slot;
+
+	(void) state;
+	assert_true(status_without_positions(
+		"{\"slots\":{\"feed\":9000},\"user_slots\":{\"feed\":{\"kind\":\"permanent\"}}}", &status));
+	for (int has_survived = 1; has_survived >= 0; has_survived--)
+	{
+		start_leader(HA_HOME_WORKER);
+		if (has_survived)
+			add_logical("feed");
+		tell_postgres();
+		set_key("status", status);
+		tell_view();
+		use_slots(FEED, "");
+		assert_int_equal(reports(CONCERN_SLOT_LOST), !has_survived);
+	}
+	free(status);
+	assert_string_equal(last(HA_CREATE_SLOT)->slot, "feed");
+	slot = add_logical("feed");
+	assert_non_null(strstr(publish_status(), "\"lost\":true"));
+	slot->confirmed_lsn++;
+	assert_null(strstr(publish_status(), "\"lost\":true"));
+	assert_false(reports(CONCERN_SLOT_LOST));
 }
 
 /* What a candidate's answer means for a switchover. */
@@ -638,7 +800,8 @@ judges_candidates_by_their_slots(void **state)
 		start_keeping(start_leader, NULL);
 		use_slots(table[i].is_declared ? FEED : "", "");
 		assert_false(ha_slots_would_be_lost(node, &peer, text));
-		add_logical("feed");
+		/* the answer is that of 1.5.0, whose fingerprint has no generations */
+		add_logical("feed")->mark = (SlotMark){ SLOT_ORIGIN_PRIMARY, 5 };
 		tell_postgres();
 		ha_slots_update_list(node);
 		if (table[i].list == 1)
@@ -743,6 +906,11 @@ main(void)
 		TEST(remembers_a_lost_physical_slot),
 		TEST(copies_listed_slots),
 		TEST(drops_unlisted_copies),
+		TEST(keeps_slots_of_any_name),
+		TEST(decides_by_the_mark),
+		TEST(reports_no_dropped_slot),
+		TEST(is_not_endangered_by_new_slots),
+		TEST(reports_slots_of_replaced_data),
 		TEST(judges_candidates_by_their_slots),
 		TEST(switches_over_with_the_slots),
 		TEST(favors_no_candidate_without_slots),

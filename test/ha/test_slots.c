@@ -14,7 +14,7 @@
 
 #include <cmocka.h>
 
-#include "ha/slot_plan.h"
+#include "ha/slot_role.h"
 
 static HaSettings settings;
 static SlotConfigs configs;
@@ -250,7 +250,7 @@ ignores(const char *matchers, const char *name, const char *database, const char
 	strcpy(slot.database, database);
 	strcpy(slot.plugin, plugin);
 	slot_configs_read(&configs, "", matchers);
-	return slot_is_ignored(&configs, &slot);
+	return slot_is_ignored(&configs, &slot) || slot_is_transient(&(HaSettings){ 0 }, &slot);
 }
 
 static void

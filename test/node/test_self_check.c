@@ -273,6 +273,9 @@ idle_slot_is_reported_long_before_it_does_harm(void **state)
 	slot->bytes = 51 * GB;
 	(void) check_after(100);
 	assert_true(has(CONCERN_SLOT_FORGOTTEN));
+	postgres.is_in_recovery = true;
+	(void) check_after(100);
+	assert_true(has(CONCERN_SLOT_FORGOTTEN));
 }
 
 static void

@@ -204,7 +204,16 @@ check_reasons(Check *check)
 	json_array_foreach(json_object_get(check->overview, "slots"), i, row)
 	{
 		static const char *const copied[] = { "permanent", "kept", "failover", NULL };
+		char text[200];
 
+		snprintf(
+			text, sizeof(text),
+			"slot \"%.63s\" exists only on this standby, and is lost if that is rewound or cloned",
+			text_of(row, "name"));
+		if (strcmp(text_of(row, "kind"), "local") == 0)
+			check_remark(check, CHECK_SLOT_NOT_KEPT,
+						 "To have it copied to all members, create it on the primary instead.",
+						 text);
 		if (may_follow_on && word_index(copied, text_of(row, "kind")) >= 0 &&
 			!is_on(row, "is_safe", true))
 			check_found(check, CHECK_SLOT_UNUSABLE,

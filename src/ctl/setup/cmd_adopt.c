@@ -36,7 +36,7 @@
 
 /* Keys that speak of WAL or timelines. */
 static const char *const keys_of_wal[] = {
-	"failover", "history", "optime/leader", "promotions", "status", "sync",
+	"failover", "history", "optime/leader", "promotions", "sync",
 };
 
 /* pg_control, also where pg_upgrade --link has put it aside. */
@@ -207,6 +207,23 @@ wait_until_stopped(Ctl *ctl, CtlCluster **cluster)
 	return false;
 }
 
+/* No member leads now, so nothing else writes this key. */
+static bool
+reset_status(Store *store)
+{
+	char *text;
+	Error error;
+	DcsOutcome outcome;
+
+	if (!status_without_positions(store_find(store, "status").value, &text))
+		return ctl_refuse("out of memory");
+	outcome = store_set(store, "status", text, &error);
+	free(text);
+	return outcome == DCS_DONE ||
+		   ctl_refuse("could not reset the key \"status\", run the command again: %s",
+					  error.message);
+}
+
 /* Write the new identifier in the place of the old one, when nothing else is left of that. */
 bool
 adopt_identifier(Store *store, const char *identifier)
@@ -217,6 +234,8 @@ adopt_identifier(Store *store, const char *identifier)
 		if (store_set(store, keys_of_wal[i], NULL, &error) != DCS_DONE)
 			return ctl_refuse("could not remove the key \"%s\", run the command again: %s",
 							  keys_of_wal[i], error.message);
+	if (!reset_status(store))
+		return false;
 	return store_swap(store, "initialize", identifier, store_find(store, "initialize").version,
 					  &error) == DCS_DONE ||
 		   ctl_refuse("could not write the key \"initialize\", run the command again: %s",

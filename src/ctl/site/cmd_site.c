@@ -39,6 +39,22 @@ refuse(const SiteRequest *request, const char *what, const char *why, const char
 	return ctl_report(&error);
 }
 
+static void
+warn_of_slots(const SiteLease *lease)
+{
+	int n_unnamed = lease->n_user_slots - 1;
+
+	if (lease->n_user_slots <= 0)
+		return;
+	for (const char *at = lease->user_slots; *at != '\0'; at++)
+		n_unnamed -= *at == ' ';
+	fprintf(stderr, "WARNING: These logical replication slots will be lost: %s", lease->user_slots);
+	if (n_unnamed > 0)
+		fprintf(stderr, " and %d more", n_unnamed);
+	fputs("\nSlots are not copied between sites, so their consumers must be set up again.\n",
+		  stderr);
+}
+
 static bool
 confirm(const Ctl *ctl, const Witness *witness, const SiteRequest *request)
 {
@@ -49,6 +65,7 @@ confirm(const Ctl *ctl, const Witness *witness, const SiteRequest *request)
 		fprintf(stderr,
 				"WARNING: Site \"%s\" lacks at least %llu bytes of WAL, which will be lost.\n",
 				target->site, (unsigned long long) (lease->lsn - target->lsn));
+	warn_of_slots(lease);
 	if (!request->is_failover)
 		check_before_site_switchover(ctl, &witness->view);
 	if (ctl->flags[OPTION_FORCE])

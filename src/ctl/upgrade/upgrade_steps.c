@@ -295,6 +295,8 @@ retain_slots(Upgrade *up)
 		member_slot_name(json_string_value(json_array_get(members, i)), slot);
 		json_array_append_new(json_object_get(status, "retain_slots"), json_string(slot));
 	}
+	/* adopt_identifier() has left the names of the users' slots there */
+	(void) json_object_update_missing(status, read_key(up, "status"));
 	ok = agent_put_key(&up->agent, "status", status);
 	json_decref(status);
 	return ok;

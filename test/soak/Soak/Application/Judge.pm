@@ -4,12 +4,11 @@
 # lost its data, process or session, and "stuck" if it has not worked again after an event.
 #
 # An event is { name, from, to, column, may_fail_over, excuses }.  Its column is one of docs/what-survives.md, or
-# "No fault".  A loss is excused if "ITEM: TEXT" matches the pattern "excuses", which stands for a note on that page.
+# "No fault".  A loss is excused if "ITEM: TEXT" matches the pattern "excuses", which stands for the condition in a cell.
 package Soak::Application::Judge;
 
 use strict;
 use warnings;
-use utf8;
 
 use Encode qw(decode);
 use List::Util qw(first pairs uniq);
@@ -26,19 +25,23 @@ my @ROWS = (
 	'Incoming subscriptions' => qr/^incoming$/,
 	'Sequences, with gaps' => qr/^sequence$/,
 	'Unlogged tables' => qr/^unlogged$/,
-	'WAL archive' => qr/^archive$/,
+	'WAL that is not archived yet' => qr/^archive$/,
 	'Background workers' => qr/^worker$/,
-	'Any session: host list' => qr/^\w+ list$/,
-	'Idle, reading: HAProxy, second string' => qr/^(?:idle|reading) (?:haproxy|local|second)$/,
-	'Writing: HAProxy, second string' => qr/^writing (?:haproxy|local|second)$/,
-	'Idle, reading: PgBouncer' => qr/^(?:idle|reading) pgbouncer$/,
-	'Writing: PgBouncer' => qr/^writing pgbouncer$/,
-	'Idle, reading: standby' => qr/^(?:idle|reading) standby$/,
+	'Sessions with a multi-host connection string' => qr/^\w+ list$/,
+	'Idle or reading sessions, through HAProxy or with `dsn --bulk`' => qr/^(?:idle|reading) (?:haproxy|local|second)$/,
+	'Writing sessions, through HAProxy or with `dsn --bulk`' => qr/^writing (?:haproxy|local|second)$/,
+	'Idle or reading sessions, through PgBouncer' => qr/^(?:idle|reading) pgbouncer$/,
+	'Writing sessions, through PgBouncer' => qr/^writing pgbouncer$/,
+	'Sessions on a standby' => qr/^(?:idle|reading) standby$/,
 );
 my @COLUMNS = ('Blip', 'Switchover', 'Failover', 'Crash', 'Low disk space');
 
 # Whether a loss must occur, must not occur, or (undef) may occur.
 my %IS_LOST = (kept => 0, closed => 1, emptied => 1, restarted => 1, 'may close' => undef);
+
+# These are judged as "kept".  An event that breaks the condition on purpose excuses the loss.
+my %IS_CONDITIONAL = map { $_ => 1 } 'kept if synchronous', 'kept if the standby has the slot', 'kept while the lease lasts',
+  'kept if PgBouncer pauses in time', 'may be discarded when full', 'may fail when full';
 
 sub rows { return map { $_->[0] } pairs @ROWS; }
 sub columns { return (@COLUMNS, $NO_FAULT); }
@@ -55,14 +58,14 @@ sub row_of
 sub parse_table
 {
 	my ($page) = @_;
-	my ($head, @lines) = map { [ split / \| /, s/[*¹²³⁴-⁹]//gr ] } decode('UTF-8', $page) =~ /^\| (.*) \|$/mg;
+	my ($head, @lines) = map { [ split / \| /, s/[*]//gr ] } decode('UTF-8', $page) =~ /^\| (.*) \|$/mg;
 	my %table;
 
 	die "the page does not have the columns that are tested\n" if !$head || "@{$head}[ 1 .. $#$head ]" ne "@COLUMNS";
 	die "the page does not have the rows that are tested\n" if join('|', sort map { $_->[0] } @lines) ne join '|', sort { $a cmp $b } rows();
 	for my $line (@lines)
 	{
-		my ($row, @words) = @$line;
+		my ($row, @words) = map { $IS_CONDITIONAL{$_} ? 'kept' : $_ } @$line;
 
 		die "the row \"$row\" has a cell that cannot be tested\n" if @words != @COLUMNS || grep { !exists $IS_LOST{$_} } @words;
 		@{ $table{$row} }{ columns() } = (@words, 'kept');

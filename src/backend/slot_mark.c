@@ -1,0 +1,96 @@
+/*-------------------------------------------------------------------------
+ *
+ * slot_mark.c
+ *      The file that stores a logical slot's SlotMark.
+ *
+ * It is in the slot's directory, which ReplicationSlotDropPtr() in slot.c removes with all contents.
+ * Otherwise the server removes only "state.tmp" and "xid*" there, and base backups and pg_rewind omit
+ * the directory.  Both libraries link this file.
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include "backend/slot_mark.h"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include "access/xlog.h"
+#include "miscadmin.h"
+#include "replication/slot.h"
+#include "storage/fd.h"
+
+/* By SlotOrigin. */
+static const char *const origin_names[] = { "unknown ", "local ", "primary ", "copy " };
+
+/* Parse the content of the file.  If that is not a complete line, the origin is unknown. */
+SlotMark
+slot_mark_parse(const char *text)
+{
+	for (size_t i = 0; i < lengthof(origin_names) && strchr(text, '\n') != NULL; i++)
+		if (strncmp(text, origin_names[i], strlen(origin_names[i])) == 0)
+			return (SlotMark){ (SlotOrigin) i, strtoll(text + strlen(origin_names[i]), NULL, 10) };
+	return (SlotMark){ 0 };
+}
+
+/* The mark of a slot.  Raises no error; without a readable file, the origin is unknown. */
+SlotMark
+slot_mark_read(const char *slot)
+{
+	char path[MAXPGPATH];
+	char text[SLOT_MARK_MAX + 1] = "";
+	int fd;
+
+	snprintf(path, sizeof(path), "pg_replslot/%s/" SLOT_MARK_FILE, slot);
+	fd = BasicOpenFile(path, O_RDONLY);
+	if (fd >= 0 && read(fd, text, SLOT_MARK_MAX) < 0)
+		text[0] = '\0';
+	if (fd >= 0)
+		close(fd);
+	return slot_mark_parse(text);
+}
+
+/*
+ * Replace the mark.  Returns false, with errno, if the slot is gone or the volume is full.  The
+ * worker must not wait for a flush.  After a power loss, slot_role.c repeats a lost transition.
+ */
+bool
+slot_mark_write(const char *slot, SlotMark mark)
+{
+	char path[MAXPGPATH];
+	char temporary[MAXPGPATH];
+	char text[SLOT_MARK_MAX];
+	int length = snprintf(text, sizeof(text), "%s%lld\n", origin_names[mark.origin],
+						  (long long) mark.generation);
+	int fd;
+	bool ok;
+
+	snprintf(path, sizeof(path), "pg_replslot/%s/" SLOT_MARK_FILE, slot);
+	snprintf(temporary, sizeof(temporary), "%s.%d", path, MyProcPid);
+	fd = BasicOpenFile(temporary, O_WRONLY | O_CREAT | O_TRUNC);
+	if (fd < 0)
+		return false;
+	ok = write(fd, text, length) == length;
+	return close(fd) == 0 && ok && rename(temporary, path) == 0;
+}
+
+/*
+ * Raise an ERROR if this is a standby, and the slot's consumer belongs on the primary.  It would
+ * advance only the copy, while the primary's slot retained all WAL.
+ */
+void
+slot_mark_refuse_copy(const char *slot)
+{
+	SlotOrigin origin;
+
+	if (!RecoveryInProgress() || max_replication_slots == 0 ||
+		SearchNamedReplicationSlot(slot, true) == NULL)
+		return;
+	origin = slot_mark_read(slot).origin;
+	if (origin == SLOT_ORIGIN_PRIMARY || origin == SLOT_ORIGIN_COPY)
+		ereport(ERROR, (errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+						errmsg("cannot use replication slot \"%s\" on a standby", slot),
+						errdetail("It is a copy of the primary's slot, kept for a failover."),
+						errhint("Connect to the primary, for example with "
+								"target_session_attrs=read-write.")));
+}

@@ -1,0 +1,20 @@
+/*-------------------------------------------------------------------------
+ *
+ * slot_mark.h
+ *      The file that stores a logical slot's SlotMark.
+ *-------------------------------------------------------------------------
+ */
+#ifndef PATRONI_BACKEND_SLOT_MARK_H
+#define PATRONI_BACKEND_SLOT_MARK_H
+
+#include "ha/ha.h"
+
+#define SLOT_MARK_FILE "patroni_origin"
+#define SLOT_MARK_MAX  40 /* bytes */
+
+extern SlotMark slot_mark_parse(const char *text);
+extern SlotMark slot_mark_read(const char *slot);
+extern bool slot_mark_write(const char *slot, SlotMark mark);
+extern void slot_mark_refuse_copy(const char *slot);
+
+#endif /* PATRONI_BACKEND_SLOT_MARK_H */
