@@ -8,6 +8,7 @@
  * rejected before it begins, because it uses space whether or not it commits.
  * worker/wal_limit.c sets the flag, and worker/space_users.c cancels what is already running.
  * A background worker waits instead, because many are not restarted after an error.
+ * Whether a function in C needs space is not known beforehand, so writing_calls.c measures it.
  *-------------------------------------------------------------------------
  */
 #include "postgres.h"
@@ -32,11 +33,17 @@
 #include "backend/lease_wait.h"
 #include "backend/shared.h"
 #include "backend/synchronous.h"
+#include "backend/writing_calls.h"
 
 /* A cancel request that arrives later than this is not the worker's. */
 #define CANCELED_WITHIN_MS 10000
 
 #define FIND_WAITERS_MS 500
+
+/* The same calls may use one part in so many of the reserve, which is enough for administration. */
+#define CALLS_SHARE 256
+
+const _Atomic uint32_t *disk_full_flag;
 
 static ProcessUtility_hook_type previous_utility_hook;
 static emit_log_hook_type previous_log_hook;
@@ -49,10 +56,18 @@ static bool is_listed;		   /* this process is in LeaseSpace.admitted */
 static uint32
 full_volume(void)
 {
-	const LeasePage *page = patroni_lease_page();
-	uint32 volume = atomic_load_explicit(&page->health.is_full, memory_order_relaxed);
+	uint32 volume = atomic_load_explicit(disk_full_flag, memory_order_relaxed);
 
-	return volume != 0 && !lease_page_is_standalone(page) && !RecoveryInProgress() ? volume : 0;
+	if (volume == 0 || lease_page_is_standalone(patroni_lease_page()) || RecoveryInProgress())
+		return 0;
+	return volume;
+}
+
+/* Is a volume full, and this process not exempt?  For one that writes without statements. */
+bool
+disk_full_rejects_writes(void)
+{
+	return full_volume() != 0 && !ignores_disk_full;
 }
 
 static void
@@ -86,6 +101,14 @@ is_admitted(void)
 static void
 end_transaction(XactEvent event, void *argument)
 {
+	if (unlikely(writing_calls_are_measured))
+	{
+		/* this shows whether the last command has written rows */
+		if (event == XACT_EVENT_PRE_COMMIT && !IsInParallelMode())
+			CommandCounterIncrement();
+		writing_calls_count();
+		writing_calls_end();
+	}
 	if (is_listed && (event == XACT_EVENT_COMMIT || event == XACT_EVENT_ABORT))
 		(void) is_admitted();
 }
@@ -256,6 +279,12 @@ disk_full_refuse_plan(const QueryDesc *query, int flags)
 	uint32 volume = is_admitted() ? 0 : full_volume();
 	int position = -1;
 
+	if (unlikely(writing_calls_are_measured))
+	{
+		writing_calls_count();
+		if (volume == 0)
+			writing_calls_end();
+	}
 	if (volume != 0 && (flags & EXEC_FLAG_EXPLAIN_ONLY) == 0 &&
 		(plan_writes(query->plannedstmt) ||
 		 compat_next_target(query->plannedstmt, &position) != NULL))
@@ -268,8 +297,32 @@ disk_full_refuse_statement(Node *node)
 {
 	uint32 volume = is_admitted() ? 0 : full_volume();
 
+	if (unlikely(writing_calls_are_measured))
+	{
+		writing_calls_count();
+		writing_calls_end();
+	}
 	if (volume != 0 && needs_space(node))
 		refuse(volume);
+}
+
+/*
+ * Likewise for a function that is about to be called; for object_access_hook while *disk_full_flag
+ * is set.  A function that drops an object frees space, so its writes are not counted.
+ */
+void
+disk_full_refuse_access(ObjectAccessType access, Oid object)
+{
+	uint32 volume = is_admitted() ? 0 : full_volume();
+	uint64 allowed = atomic_load(&patroni_lease_page()->health.full_bytes) / CALLS_SHARE;
+
+	if (volume == 0 || access == OAT_DROP || access == OAT_TRUNCATE)
+		writing_calls_end();
+	else if (access == OAT_FUNCTION_EXECUTE && writing_calls_add(object) > allowed)
+	{
+		writing_calls_end();
+		refuse(volume);
+	}
 }
 
 /* Whatever a statement that frees space runs is admitted too, such as an event trigger. */
@@ -336,6 +389,8 @@ disk_full_define(void)
 void
 disk_full_init(void)
 {
+	disk_full_flag = &patroni_lease_page()->health.is_full;
+	writing_calls_init();
 	previous_utility_hook = ProcessUtility_hook;
 	ProcessUtility_hook = run_utility;
 	previous_log_hook = emit_log_hook;

@@ -43,6 +43,7 @@
 #include "utils/syscache.h"
 
 #include "backend/citus/citus_fence.h"
+#include "backend/disk_full.h"
 #include "backend/fence.h"
 
 /*
@@ -209,6 +210,8 @@ access_object(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, 
 {
 	if (previous_access_hook)
 		previous_access_hook(access, class_id, object_id, sub_id, argument);
+	if (unlikely(atomic_load_explicit(disk_full_flag, memory_order_relaxed) != 0) && !is_explaining)
+		disk_full_refuse_access(access, object_id);
 	if (access != OAT_FUNCTION_EXECUTE || is_explaining || IsParallelWorker())
 		return;
 	if (citus_is_loaded)

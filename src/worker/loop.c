@@ -577,6 +577,7 @@ wait_timeout_ms(const Worker *worker, int64_t now_ms)
 	timeout_ms = Min(timeout_ms, replay_blockers_timeout_ms(worker));
 	timeout_ms = Min(timeout_ms, walsender_stop_timeout_ms());
 	timeout_ms = Min(timeout_ms, idle_sessions_timeout_ms());
+	timeout_ms = Min(timeout_ms, wal_limit_timeout_ms());
 	timeout_ms = Min(timeout_ms, fenced_writers_timeout_ms());
 	if (worker->records.first != NULL || (worker->channel != NULL && worker->channel_is_readable))
 		timeout_ms = 0;

@@ -13,10 +13,12 @@
 
 #include "worker/wal_limit.h"
 
+#include <limits.h>
 #include <sys/stat.h>
 #include <sys/statfs.h>
 #include <unistd.h>
 
+#include "access/transam.h"
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
 #include "postmaster/bgwriter.h"
@@ -62,6 +64,7 @@ typedef struct Volume
 	int64 canceled_bytes; /* of temporary files, during this shortage */
 	int64 swept_ms;
 	int64 swept_free_bytes;
+	TransactionId swept_xid; /* the next one at that time; invalid if it was not full */
 } Volume;
 
 static Volume wal_volume = { .path = XLOGDIR };
@@ -238,7 +241,8 @@ plan_volume(const Worker *worker, Volume *volume, uint32 flag, int64 now_ms)
 	use->was_full = atomic_load(&worker->page->health.is_full) == flag;
 	use->near_ms = volume->near_since_ms != 0 ? now_ms - volume->near_since_ms : 0;
 	use->short_ms = volume->short_since_ms != 0 ? now_ms - volume->short_since_ms : 0;
-	use->canceled_bytes = volume->canceled_bytes;
+	use->canceled_bytes = volume->canceled_bytes =
+		Max(volume->canceled_bytes, volume->temp.abandoned_bytes);
 	use->is_receding |= now_ms < volume->receding_until_ms && use->short_ms < PATIENCE_MS;
 	use->has_scratch = volume->plan.is_near &&
 					   (volume->evicted_ms == 0 || now_ms < volume->evicted_ms + RECEDING_MS) &&
@@ -275,12 +279,18 @@ plan_wal_volume(Worker *worker, bool is_running, int64 now_ms)
 }
 
 static bool
+has_little_room(const Volume *volume)
+{
+	return volume->use.free_bytes < 2 * volume->plan.near_bytes;
+}
+
+static bool
 needs_attention(const Volume *volume)
 {
 	const SpaceUse *use = &volume->use;
 
 	return volume->plan.near_bytes != 0 &&
-		   (use->free_bytes < 2 * volume->plan.near_bytes ||
+		   (has_little_room(volume) ||
 			use->retained_bytes + use->removable_bytes > volume->plan.limit_bytes / 4);
 }
 
@@ -352,14 +362,20 @@ sweep(Worker *worker, Volume *volume, int64 now_ms)
 	{
 		volume->swept_ms = now_ms;
 		volume->swept_free_bytes = volume->plan.full_bytes;
+		volume->swept_xid = InvalidTransactionId;
 		return;
 	}
 	if (!is_falling && now_ms < volume->swept_ms + SWEEP_MS)
 		return;
-	if (is_falling)
+
+	/* a consumer that catches up frees WAL, so it may use a quarter of the reserve */
+	if (is_falling && (NameStr(volume->temp.owner_slot)[0] == '\0' ||
+					   volume->use.free_bytes < volume->plan.reserve_bytes / 4 * 3))
 		space_users_cancel_owner(worker, &volume->temp, now_ms);
-	if (space_users_cancel_writers(worker, now_ms))
+	if (space_users_cancel_writers(worker, is_falling ? volume->swept_xid : InvalidTransactionId,
+								   now_ms))
 		volume->receding_until_ms = now_ms + RECEDING_MS;
+	volume->swept_xid = ReadNextTransactionId();
 	volume->swept_ms = now_ms;
 	volume->swept_free_bytes = Min(volume->use.free_bytes, volume->plan.full_bytes);
 }
@@ -400,6 +416,8 @@ apply_remedy(Worker *worker, Volume *volume, const WalHolders *holders, int64 no
 			break;
 	}
 	sweep(worker, volume, now_ms);
+	if (volume->temp.abandoned_bytes > 0)
+		space_users_remove_abandoned();
 }
 
 /*
@@ -508,4 +526,14 @@ wal_limit_turn(Worker *worker, void *argument)
 	set_full(health);
 	if (is_running)
 		act(worker, &holders, now_ms);
+}
+
+/*
+ * Milliseconds until wal_limit_turn() has to be called again; INT_MAX = no need.  Temporary files
+ * grow without any event that wakes the worker.
+ */
+int
+wal_limit_timeout_ms(void)
+{
+	return has_little_room(&wal_volume) || has_little_room(&data_volume) ? TIGHT_TURN_MS : INT_MAX;
 }

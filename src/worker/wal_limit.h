@@ -10,5 +10,6 @@
 #include "worker/worker.h"
 
 extern void wal_limit_turn(Worker *worker, void *argument);
+extern int wal_limit_timeout_ms(void);
 
 #endif /* PATRONI_WORKER_WAL_LIMIT_H */

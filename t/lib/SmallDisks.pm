@@ -10,14 +10,14 @@ use PatroniCluster;
 use Test::More;
 
 # Returns the started cluster.  The options are added to the dynamic configuration, except for
-# "members", "archive_mode" and "has_wal_elsewhere".
+# "members", "parameters", "archive_mode" and "has_wal_elsewhere".
 sub start
 {
 	my ($name, %dcs) = @_;
-	my ($members, $archive_mode, $has_wal_elsewhere) = delete @dcs{qw(members archive_mode has_wal_elsewhere)};
+	my ($members, $parameters, $archive_mode, $has_wal_elsewhere) = delete @dcs{qw(members parameters archive_mode has_wal_elsewhere)};
 
 	plan skip_all => 'a small file system needs root' if $< != 0;
-	my $cluster = PatroniCluster->new($name, members => $members // 2, panics => 1, dcs => \%dcs,
+	my $cluster = PatroniCluster->new($name, members => $members // 2, panics => 1, dcs => \%dcs, parameters => $parameters // {},
 		node => { map { $_ => { data_directory => 'small/data' } } qw(node1 node2) },
 		config => sub {
 			my ($node, $config) = @_;

@@ -54,6 +54,7 @@
 #include "utils/timestamp.h"
 
 #include "base/clock.h"
+#include "backend/disk_full.h"
 #include "backend/fence.h"
 #include "backend/next_primary.h"
 #include "backend/shared.h"
@@ -185,6 +186,18 @@ end_when_closed(void)
 	proc_exit(0);
 }
 
+/* It writes without statements, which disk_full.c could reject.  PostgreSQL starts it again. */
+static void
+end_when_full(void)
+{
+	if (!disk_full_rejects_writes())
+		return;
+	ereport(LOG, (errmsg("cannot apply the publisher's changes: a volume of this server is full"),
+				  errdetail("The subscription continues when there is space."),
+				  errhint("Show what uses the space: patroni_ctl list")));
+	proc_exit(0);
+}
+
 /* --- in the place of the server's functions --- */
 
 static bool
@@ -276,6 +289,7 @@ receive(WalReceiverConn *connection, char **buffer, pgsocket *socket)
 	int length;
 
 	end_when_closed();
+	end_when_full();
 	length = (server->walrcv_receive)(connection, buffer, socket);
 	if (length != 0 || awaited.remote == InvalidXLogRecPtr)
 		return length;
@@ -306,7 +320,10 @@ apply_before_commit(void)
 	if (!IsLogicalWorker())
 		return;
 	if (server == NULL && WalReceiverFunctions != NULL && patroni_is_attached())
+	{
+		end_when_full();
 		replace_functions();
+	}
 	if (TransactionIdIsValid(GetTopTransactionIdIfAny()))
 		end_when_closed();
 	table_sync_before_commit();

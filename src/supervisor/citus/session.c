@@ -22,9 +22,12 @@
 #define RETRY_MIN_MS	250
 #define RETRY_DOUBLINGS 4
 
+/* A full volume must not stop these sessions.  A library before 1.5.0 lacks that parameter. */
 static const char setup_sql[] =
 	"SET application_name = 'patroni_bgw citus'; SET statement_timeout = '60s'; "
-	"SET client_connection_check_interval = 200; SET client_min_messages = error";
+	"SET client_connection_check_interval = 200; SET client_min_messages = error; "
+	"SELECT pg_catalog.set_config(name, 'on', false) FROM pg_catalog.pg_settings "
+	"WHERE name = 'patroni.ignore_disk_full'";
 
 static void
 ignore_notice(void *context, const char *message)
