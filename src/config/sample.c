@@ -22,6 +22,9 @@
 #define KEEPALIVES_INTERVAL "5"
 #define KEEPALIVES_COUNT	"4"
 
+/* Each member, logical consumer and table of a subscription's first copy needs one of each. */
+#define SLOTS_AND_SENDERS "64"
+
 static bool
 is_installed(const char *programs, int major)
 {
@@ -141,7 +144,7 @@ write_members(FILE *out, const char *members, const char *before, bool as_networ
 static void
 write_hba(FILE *out, const Sample *sample)
 {
-	fputs("  pg_hba:\n    - local all all peer\n", out);
+	fputs("  pg_hba:\n    - local all all peer\n    - local replication all peer\n", out);
 	if (sample->ca != NULL)
 	{
 		fputs("    - hostssl all,replication all samehost scram-sha-256\n"
@@ -200,7 +203,10 @@ write_bootstrap(FILE *out, const Sample *sample)
 		  "        tcp_keepalives_count: " KEEPALIVES_COUNT "\n",
 		  out);
 	if (sample->keeps_slots)
-		fputs("        wal_level: logical\n", out);
+		fputs("        wal_level: logical\n"
+			  "        max_replication_slots: " SLOTS_AND_SENDERS "\n"
+			  "        max_wal_senders: " SLOTS_AND_SENDERS "\n",
+			  out);
 	if (sample->ca != NULL)
 	{
 		fputs("      " HBA_SHARED ":\n", out);

@@ -89,10 +89,17 @@ static const struct
 			"slot_name) FROM pg_replication_slots, given WHERE leads AND NOT active AND "
 			"wal_status = 'lost' AND slot_name <> '" ARCHIVE_SLOT "'",
 	  "drop it, and set up its consumer again: SELECT pg_drop_replication_slot(...)" },
+	/* A base backup needs two senders and a slot, and unarchived WAL another slot. */
 	{ CHECK_TOO_FEW_SENDERS,
-	  GIVEN "SELECT format('%s is %s: too few for %s members and a base backup', name, setting, "
-			"n_members) FROM pg_settings, given WHERE name IN ('max_wal_senders', "
-			"'max_replication_slots') AND setting::int <= n_members",
+	  GIVEN
+	  "SELECT format('%s is %s, and members and consumers need %s: too few are left for a "
+	  "base backup%s', name, current_setting(name), needed, more) FROM given, (SELECT "
+	  "'max_replication_slots', count(*), ' and for keeping unarchived WAL' FROM "
+	  "pg_replication_slots WHERE NOT temporary AND slot_name <> '" ARCHIVE_SLOT "' "
+	  "UNION ALL SELECT 'max_wal_senders', count(*) FILTER (WHERE state IN ('catchup', "
+	  "'streaming')) - count(*) FILTER (WHERE state = 'backup'), '' FROM pg_stat_replication) "
+	  "AS used (name, n, more), greatest(n, n_members - 1) AS needed "
+	  "WHERE current_setting(name)::int < needed + 2",
 	  "patroni_ctl edit-config -p NAME=VALUE, then: patroni_ctl restart $" },
 	{ CHECK_NOT_CRASH_SAFE,
 	  GIVEN "SELECT format('%s is off: an operating system crash can corrupt its data', name) FROM "

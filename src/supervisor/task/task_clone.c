@@ -227,6 +227,42 @@ task_basebackup_words(TaskWork *work, Error *error)
 	return option_list_words(options, forbidden, "basebackup", work->words, &work->n_words, error);
 }
 
+/* False also if the source cannot be asked with SQL. */
+static bool
+source_lacks_free_slot(const TaskWork *work)
+{
+	Error error;
+	PGconn *conn = task_connect(work, task_rewind_user(work->settings), NULL, &error);
+	PGresult *result =
+		PQexec(conn, "SELECT FROM pg_catalog.pg_replication_slots HAVING pg_catalog.count(*) >= "
+					 "pg_catalog.current_setting('max_replication_slots')::int");
+	bool lacks = PQntuples(result) == 1;
+
+	PQclear(result);
+	PQfinish(conn);
+	return lacks;
+}
+
+/*
+ * Let the pg_basebackup command stream WAL, without its temporary slot if the source has no room for
+ * one.  This member's own slot retains that WAL too.  Streaming from that slot would advance it,
+ * although the old data still needs it if the clone fails.  False: there are too many options.
+ */
+bool
+task_stream_words(TaskWork *work)
+{
+	const json_t *options = settings_value(work->settings, "postgresql", "basebackup", NULL);
+
+	if (!tool_word(work, "--wal-method=stream"))
+		return false;
+	if (option_list_has(options, "slot") || !source_lacks_free_slot(work))
+		return true;
+	task_report(
+		"L1 cloning without a temporary slot: all of max_replication_slots are in use on \"%s\"",
+		work->request->member);
+	return tool_word(work, "--no-slot");
+}
+
 static bool
 basebackup_once(TaskWork *work, Error *error)
 {
@@ -237,13 +273,13 @@ basebackup_once(TaskWork *work, Error *error)
 
 	if (!task_basebackup_words(work, error))
 		return false;
-	if (!tool_word(work, "--pgdata=%s", settings->data_dir) ||
-		!tool_word(work, "--wal-method=stream"))
+	if (!tool_word(work, "--pgdata=%s", settings->data_dir))
 		return error_set(error, "too many options");
 
 	/* nothing is removed before the source has answered */
 	ok = task_ask_leader(work, &facts, error) && task_keep_wal_place(work, &place.outside, error) &&
-		 find_tablespaces(work, &place.outside, true, error);
+		 find_tablespaces(work, &place.outside, true, error) &&
+		 (task_stream_words(work) || error_set(error, "too many options"));
 	place.system_identifier = facts.leader_system_identifier;
 	ok = ok && task_place_begin(work, &place, error) &&
 		 tool_run_as(work, &settings->replication, error);

@@ -33,6 +33,7 @@ typedef struct TaskTablespaces
 
 /* task_clone.c */
 extern bool task_basebackup_words(TaskWork *work, Error *error) MUST_CHECK;
+extern bool task_stream_words(TaskWork *work) MUST_CHECK;
 extern bool task_list_tablespaces(TaskWork *work, bool with_sizes, TaskTablespaces *list,
 								  Error *error) MUST_CHECK;
 extern bool task_map_tablespace(TaskWork *work, const char *location, const char *target,

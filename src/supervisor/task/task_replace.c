@@ -231,7 +231,7 @@ redirect(TaskWork *work, const TaskTablespaces *list, const DataLinks *links, Er
 
 	filter_words(work, replaced, false);
 	ok = (tool_word(work, "--pgdata=%s/" DATA_SWAP_NEW, work->settings->data_dir) &&
-		  tool_word(work, "--wal-method=stream") &&
+		  task_stream_words(work) &&
 		  (wal == NULL || tool_word(work, "--waldir=%s/" DATA_SWAP_NEW, wal->target))) ||
 		 error_set(error, "too many options");
 	for (int i = 0; ok && i < list->count; i++)
