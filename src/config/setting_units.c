@@ -20,6 +20,9 @@
 #include "cluster/ascii.h"
 #include "config/quantity.h"
 
+/* The default of wal_keep_size and four segments; see worthwhile_bytes() in ha/space_plan.c. */
+#define USUAL_WAL_MIN_BYTES (192 << 20)
+
 /* A positive number without a unit outside this range was probably meant in another unit. */
 static const struct
 {
@@ -31,6 +34,7 @@ static const struct
 	{ "dcs.backup.interval", 600, INFINITY, "h" },
 	{ "dcs.backup.*_interval", 3600, INFINITY, "d" },
 	{ "dcs.backup.offset", 24 * 60, INFINITY, "min" }, /* YAML reads 2:30 as 150 */
+	{ "dcs.disk.max_retained_wal", USUAL_WAL_MIN_BYTES, INFINITY, "MB" },
 	{ "dcs.heartbeat_timeout", 100, INFINITY, "s" },
 	{ "dcs.member_slots_ttl", 60, INFINITY, "min" },
 	{ "dcs.health.window", 60, INFINITY, "min" },
@@ -228,6 +232,11 @@ setting_warn_of_unit(const Setting *row, const json_t *value, const char *path,
 		report(reporter, false, path, false,
 			   "%s means %s; for another unit, write it as in \"%.15g%s\"", shown, words, written,
 			   meant);
+	else if (row == setting_find(section_rows("dcs.disk"), "max_retained_wal") &&
+			 number < USUAL_WAL_MIN_BYTES)
+		report(reporter, false, path, false,
+			   "%s may be raised, because wal_keep_size and a few segments are always retained",
+			   shown);
 }
 
 /* Add those warnings, and no others, for the configurations of a cluster that exists. */

@@ -136,6 +136,8 @@ limit_facts(const SpaceUse *use, const SpaceSettings *settings, int64_t wal_room
 	/* a standby's copies lag a little, and must outlast the originals */
 	if (settings->quota_bytes > 0)
 		quota = larger(settings->quota_bytes, lowest) / 8 * (settings->is_standby ? 9 : 8);
+	if (share == lowest || (settings->quota_bytes > 0 && settings->quota_bytes < lowest))
+		plan->raised_bytes = lowest;
 	limit = smaller(share, quota);
 	plan->limit_bytes = smaller(plan->limit_bytes, limit);
 	if (use->retained_bytes > use->user_bytes &&

@@ -106,10 +106,11 @@ typedef struct SpacePlan
 	bool keeps_wal; /* the cause is WAL that may not be discarded */
 
 	int64_t reserve_bytes;
-	int64_t full_bytes;	 /* with less usable space than this, the volume is full */
-	int64_t near_bytes;	 /* with less than this, it is about to fill */
-	int64_t limit_bytes; /* of retained WAL, by the space and the settings; INT64_MAX = none */
-	int64_t room_bytes;	 /* the free space, and what goes away by itself */
+	int64_t full_bytes;	  /* with less usable space than this, the volume is full */
+	int64_t near_bytes;	  /* with less than this, it is about to fill */
+	int64_t limit_bytes;  /* of retained WAL, by the space and the settings; INT64_MAX = none */
+	int64_t raised_bytes; /* the limit that replaces a lower one of the operator; 0 = none */
+	int64_t room_bytes;	  /* the free space, and what goes away by itself */
 	bool is_near;
 	bool is_short; /* full, whether or not disk.reserve is on */
 	bool is_calm;  /* there is ample room, or little WAL is retained */

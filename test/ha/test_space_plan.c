@@ -289,6 +289,22 @@ full_volume_needs_another_segment_to_recover(void **state)
 	assert_int_equal(plan().reserve_bytes, 0);
 }
 
+static void
+limit_that_is_not_used_as_written_is_reported(void **state)
+{
+	(void) state;
+	assert_int_equal(plan().raised_bytes, 0);
+	settings.quota_bytes = 384 * MB;
+	settings.limit_percent = 50;
+	assert_int_equal(plan().raised_bytes, 0);
+	assert_int_equal(plan().limit_bytes, settings.quota_bytes);
+	settings.quota_bytes = 383 * MB;
+	assert_int_equal(plan().raised_bytes, 384 * MB);
+	settings.quota_bytes = 0;
+	settings.limit_percent = 1;
+	assert_int_equal(plan().raised_bytes, 384 * MB);
+}
+
 int
 main(void)
 {
@@ -304,6 +320,7 @@ main(void)
 		cmocka_unit_test_setup(limits_of_the_operator_apply_with_free_space, set_up),
 		cmocka_unit_test_setup(recycled_segments_count_only_for_wal_that_overwrites_them, set_up),
 		cmocka_unit_test_setup(full_volume_needs_another_segment_to_recover, set_up),
+		cmocka_unit_test_setup(limit_that_is_not_used_as_written_is_reported, set_up),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
