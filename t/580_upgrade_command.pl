@@ -33,6 +33,8 @@ CREATE UNLOGGED TABLE unlogged (id serial PRIMARY KEY); INSERT INTO unlogged DEF
 CREATE TABLE wide AS SELECT string_agg(md5(i::text), '') AS text FROM generate_series(1, 5000) i;
 SELECT lo_from_bytea(4711, 'a large object');
 ALTER SYSTEM SET work_mem = '5MB';
+ALTER ROLE ALL SET search_path = public, "a, b";
+CREATE TABLE parent (i int) PARTITION BY LIST (i); CREATE TABLE part PARTITION OF parent DEFAULT; INSERT INTO parent VALUES (1);
 END_OF_TEXT
 $cluster->wait_until_replayed;
 
@@ -62,6 +64,22 @@ like($said, qr/^1 .*Error: The upgrade check failed/s, 'a failed check is not ca
 ok($list && -s $list, 'the file that pg_upgrade names exists');
 like($said, qr/pg_upgrade_server\.log reports "No space left on device"/, 'a full disk is quoted from its log');
 $leader->sql($_) for 'DROP TABLE refused', 'ALTER SYSTEM RESET log_line_prefix';
+
+# One consumer confirms nothing.  The view uses a column that the new version lacks.
+my $removed = { 17 => 'checkpoints_timed FROM pg_stat_bgwriter', 18 => 'attcacheoff FROM pg_attribute' }->{$to};
+my %consumer = map { $_ => $cluster->run_beside($_, [ qw(pg_recvlogical --create-slot --start -s 1 -F 1 -f /dev/null -S), $_,
+			'-d', "host=$leader->{directory} dbname=postgres options=-cwal_sender_timeout=0" ]) } qw(prompt silent);
+
+$leader->wait_for_sql("SELECT count(*) = 2 FROM pg_stat_replication WHERE application_name = 'pg_recvlogical' AND state = 'streaming'");
+kill 'STOP', $consumer{silent};
+$leader->sql("CREATE VIEW outdated AS SELECT $removed") if $removed;
+$said = $up->ctl(qw(upgrade check --timeout 30 --to), $to);
+like($said, qr/^1 .*stop the consumers of the slots: silent\n/s, 'only the consumer that would block the shutdown is named');
+like($said, qr/in database "postgres" \(Name: outdated; Type: VIEW/, 'so is an object that cannot be restored') if $removed;
+kill 'CONT', $consumer{silent};
+$cluster->stop_beside($_) for keys %consumer;
+$leader->wait_for_sql("SELECT NOT bool_or(active) FROM pg_replication_slots WHERE slot_type = 'logical'");
+$leader->sql("DROP VIEW IF EXISTS outdated; SELECT pg_drop_replication_slot('prompt'), pg_drop_replication_slot('silent')");
 
 my $inodes = inodes();
 my $writer = $up->{proxies}->pgbouncer_writer('app', interval_ms => 50);
@@ -97,6 +115,8 @@ is(inodes(), $inodes, 'and their own files');
 is(readlink "$_->{data_directory}/pg_wal", "$_->{directory}/wal-$to", "the WAL of $_->{name} stays outside") for $cluster->nodes;
 is($leader->sql('SHOW work_mem'), '5MB', 'ALTER SYSTEM is kept');
 is($leader->sql("SELECT count(*) FROM pg_stats WHERE tablename = 'pgbench_accounts'"), 4, 'there are statistics');
+is($leader->sql("SELECT count(*) FROM pg_stats WHERE tablename = 'parent'"), 1, 'also for a partitioned table');
+is($_->sql('SHOW search_path'), 'public, "a, b"', "ALTER ROLE ALL is kept on $_->{name}") for $cluster->nodes;
 $writer->wait_for_more;
 ok(PatroniCluster::is_alive($pgbench), 'pgbench still runs');
 unlike(PatroniCluster::slurp($cluster->log_beside('pgbench')), qr/error|abort/i, 'without an error');

@@ -21,9 +21,10 @@
 
 #define UPGRADE_PORT "50432" /* of temporary servers, which have only a private socket */
 
-#define UPGRADE_SCRATCH "/scratch" /* in work_dir: a data directory of the old version */
-#define UPGRADE_BEGUN	"/begun"   /* in work_dir: pg_upgrade has begun on this member */
-#define UPGRADE_STOP_MS 30000
+#define UPGRADE_SCRATCH	 "/scratch"	 /* in work_dir: a data directory of the old version */
+#define UPGRADE_BEGUN	 "/begun"	 /* in work_dir: pg_upgrade has begun on this member */
+#define UPGRADE_ROLE_ALL "/role_all" /* in work_dir: the settings of ALTER ROLE ALL */
+#define UPGRADE_STOP_MS	 30000
 
 #define UPGRADE_DATABASES_SQL "SELECT json_agg(datname) FROM pg_database WHERE datallowconn"
 
@@ -75,6 +76,13 @@ extern StepResult upgrade_catch_up(Upgrade *up);
 /* upgrade_check.c */
 extern bool upgrade_check(Upgrade *up);
 extern bool upgrade_list_extensions(Upgrade *up);
+extern json_t *upgrade_query_databases(Upgrade *up, const char *sql);
+extern const char *upgrade_consumers_before(Upgrade *up, const char *lsn);
+
+/* upgrade_omitted.c */
+extern bool upgrade_save_role_settings(Upgrade *up);
+extern bool upgrade_restore_role_settings(Upgrade *up, PGconn *conn);
+extern bool upgrade_analyze_parents(Upgrade *up);
 
 /* upgrade_citus.c */
 extern bool upgrade_has_citus(const Upgrade *up);

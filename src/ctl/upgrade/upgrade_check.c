@@ -10,6 +10,7 @@
 #include "ctl/upgrade/upgrade.h"
 
 #include <signal.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/statvfs.h>
@@ -25,6 +26,8 @@
 #include "postgres/session.h"
 
 #define FIXED_PAUSE_S 3 /* stopping, starting and converting, apart from the schema */
+
+#define CONSUMER_POLL_US 200000
 
 #define SCRATCH_OPTIONS "-c full_page_writes=off -c max_wal_size=256MB -c wal_keep_size=0"
 
@@ -130,6 +133,58 @@ report_physical_slots(Upgrade *up)
 					names)));
 }
 
+/*
+ * The logical slots whose connected consumers have not confirmed "lsn", or all connected ones if it
+ * is NULL, as a list for a message.  It lives until the end of the step.
+ */
+const char *
+upgrade_consumers_before(Upgrade *up, const char *lsn)
+{
+	return upgrade_query(
+		up, upgrade_connect(up),
+		"SELECT string_agg(slot_name, ', ' ORDER BY slot_name) FROM pg_replication_slots JOIN "
+		"pg_stat_replication ON pid = active_pid WHERE slot_type = 'logical' AND "
+		"coalesce(flush_lsn, write_lsn, '0/0') < $1::pg_lsn",
+		lsn != NULL ? lsn : "FFFFFFFF/FFFFFFFF");
+}
+
+/*
+ * A shutdown waits until each consumer has confirmed the end of the WAL (WalSndDone() in
+ * walsender.c).  Some confirm only their last change.  A checkpoint writes WAL without a change, and
+ * they get as much time for it as the shutdown would give them.
+ */
+static bool
+check_consumers(Upgrade *up)
+{
+	const char *slots = upgrade_consumers_before(up, NULL);
+	int64_t timeout_ms = number_of(up->record, "step_timeout_ms");
+	int64_t deadline_ms;
+	const char *lsn;
+
+	if (slots == NULL || slots[0] == '\0')
+		return slots != NULL;
+	if (upgrade_query(up, up->conn, "CHECKPOINT", NULL) == NULL)
+		return false;
+	lsn =
+		upgrade_query(up, up->conn, "SELECT checkpoint_lsn + 1 FROM pg_control_checkpoint()", NULL);
+	deadline_ms = clock_now_ms() + timeout_ms;
+	while (lsn != NULL && upgrade_tick(up) && (slots = upgrade_consumers_before(up, lsn)) != NULL)
+	{
+		if (slots[0] == '\0')
+			return true;
+		if (clock_now_ms() >= deadline_ms)
+			return upgrade_remark(
+				up, "problems",
+				upgrade_text(up,
+							 "the shutdown would wait for consumers that have not confirmed the "
+							 "current WAL position within %d s; let them catch up, and then stop "
+							 "the consumers of the slots: %s",
+							 (int) (timeout_ms / 1000), slots));
+		usleep(CONSUMER_POLL_US);
+	}
+	return false;
+}
+
 /* The first releases that support PostgreSQL 16, 17 and 18, from pgBackRest's release notes. */
 static bool
 check_pgbackrest(Upgrade *up)
@@ -214,8 +269,8 @@ report_replica_methods(Upgrade *up)
 }
 
 /* Run a query that returns a JSON array or null in each database.  The caller frees the sum. */
-static json_t *
-query_databases(Upgrade *up, const char *sql)
+json_t *
+upgrade_query_databases(Upgrade *up, const char *sql)
 {
 	const char *text = upgrade_query(up, upgrade_connect(up), UPGRADE_DATABASES_SQL, NULL);
 	json_t *names = text != NULL ? json_loads(text, 0, NULL) : NULL;
@@ -245,8 +300,9 @@ query_databases(Upgrade *up, const char *sql)
 static bool
 check_libraries(Upgrade *up, PGconn *scratch)
 {
-	json_t *loads = query_databases(up, "SELECT json_agg(DISTINCT format('LOAD %L', probin)) FROM "
-										"pg_proc WHERE probin IS NOT NULL AND oid >= 16384");
+	json_t *loads =
+		upgrade_query_databases(up, "SELECT json_agg(DISTINCT format('LOAD %L', probin)) FROM "
+									"pg_proc WHERE probin IS NOT NULL AND oid >= 16384");
 	bool ok = loads != NULL && upgrade_query(up, scratch,
 											 "SELECT pg_stat_file(setting || '/patroni_worker.so') "
 											 "FROM pg_config WHERE name = 'PKGLIBDIR'",
@@ -266,7 +322,7 @@ check_libraries(Upgrade *up, PGconn *scratch)
 static bool
 check_space(Upgrade *up)
 {
-	json_t *sizes = query_databases(
+	json_t *sizes = upgrade_query_databases(
 		up, "SELECT json_build_array(sum(pg_total_relation_size(oid))) FROM pg_class WHERE oid < "
 			"16384 AND relkind = 'r' AND relname <> 'pg_largeobject'");
 	unsigned long long needed = 64 << 20;
@@ -351,7 +407,7 @@ check_collations(Upgrade *up, PGconn *scratch)
 
 	if (!ok || strcmp(old, new) == 0)
 		return ok;
-	names = query_databases(
+	names = upgrade_query_databases(
 		up,
 		"SELECT json_agg(datname) FROM pg_database WHERE datname = current_database() AND EXISTS "
 		"(SELECT FROM pg_index JOIN pg_collation c ON c.oid = ANY (indcollation) WHERE "
@@ -365,6 +421,35 @@ check_collations(Upgrade *up, PGconn *scratch)
 										 old, new, json_string_value(json_array_get(names, i))));
 	json_decref(names);
 	return ok;
+}
+
+/*
+ * Add to psql's error the database and object that pg_dump's comments name before the failed line.
+ * The statement itself is not shown, because that of a user mapping has a password.
+ */
+static void
+name_failed_object(Upgrade *up, const char *dump)
+{
+	const char *place = NULL;
+	char database[256] = "";
+	char object[512] = "";
+	char *line = NULL;
+	size_t size = 0;
+	FILE *file;
+
+	/* warnings may precede the error */
+	for (const char *at = up->error.message; (at = strstr(at, dump)) != NULL; at++)
+		place = at + strlen(dump);
+	file = place != NULL && place[0] == ':' ? fopen(dump, "re") : NULL;
+	if (file == NULL)
+		return;
+	for (long n = strtol(place + 1, NULL, 10); n > 0 && getline(&line, &size, file) >= 0; n--)
+		if (sscanf(line, "-- Database \"%255[^\"]", database) != 1)
+			(void) sscanf(line, "-- Name: %511[^\n]", object);
+	free(line);
+	fclose(file);
+	if (object[0] != '\0')
+		(void) error_wrap(&up->error, "in database \"%s\" (Name: %s)", database, object);
 }
 
 static bool
@@ -382,6 +467,8 @@ restore_schema(Upgrade *up, const UpgradeSide *side)
 										user, "-d", "postgres", "-v", "ON_ERROR_STOP=1", "-v",
 										"VERBOSITY=terse", "-o", "/dev/null", "-f", dump));
 
+	if (!ok)
+		name_failed_object(up, dump);
 	(void) unlink(dump);
 	return ok ||
 		   error_wrap(&up->error, "could not restore the schema on PostgreSQL %d", side->major);
@@ -391,7 +478,7 @@ restore_schema(Upgrade *up, const UpgradeSide *side)
 static bool
 check_locks(Upgrade *up)
 {
-	json_t *values = query_databases(
+	json_t *values = upgrade_query_databases(
 		up, "SELECT json_agg(needed) FROM (SELECT count(*) * 5 / 4 / "
 			"current_setting('max_connections')::int + 1 FROM pg_class WHERE relkind IN ('r', "
 			"'p')) AS t (needed) WHERE needed > current_setting('max_locks_per_transaction')::int");
@@ -521,7 +608,8 @@ upgrade_check(Upgrade *up)
 		!check_paths(up) || !check_dynamic_paths(up) || !check_space(up) ||
 		!upgrade_initdb(up, &up->new) || !check_new_directory(up) || !upgrade_rehearse_new(up))
 		return false;
-	if (is_leader(up) ? !report_physical_slots(up) || !rehearse(up) || !upgrade_check_pgbouncer(up)
+	if (is_leader(up) ? !report_physical_slots(up) || !check_consumers(up) || !rehearse(up) ||
+							!upgrade_check_pgbouncer(up)
 					  : !check_standby(up) || !check_on_scratch_server(up, false))
 		return false;
 	if (!upgrade_remove_side(up, &up->new))
@@ -535,7 +623,7 @@ upgrade_check(Upgrade *up)
 bool
 upgrade_list_extensions(Upgrade *up)
 {
-	json_t *notes = query_databases(
+	json_t *notes = upgrade_query_databases(
 		up,
 		"SELECT json_build_array(format('in database %I, run: %s', current_database(), "
 		"string_agg(format('ALTER EXTENSION %I UPDATE;', name), ' '))) FROM "

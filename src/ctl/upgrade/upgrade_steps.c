@@ -146,10 +146,18 @@ static StepResult
 prepare_primary(void *context)
 {
 	Upgrade *up = context;
+	const char *consumers;
 
 	if (!leads(up))
 		return fails(up, "it is no longer the leader");
-	return pause_cluster(up) == STEP_DONE ? checkpoint(up) : STEP_WAITS;
+	if (pause_cluster(up) != STEP_DONE)
+		return STEP_WAITS;
+	consumers = upgrade_consumers_before(up, NULL);
+	if (consumers == NULL || !upgrade_save_role_settings(up))
+		return STEP_FAILED;
+	if (consumers[0] != '\0' && !upgrade_update(up, json_pack("{s:s}", "consumers", consumers)))
+		return written(up, false);
+	return checkpoint(up);
 }
 
 static StepResult
@@ -175,6 +183,11 @@ stop_primary(void *context)
 		return STEP_FAILED;
 	upgrade_citus_end_sessions(up);
 	result = phase_loop_stop_and_hold(&up->loop);
+	if (result == STEP_WAITS && agent_server_runs(up->old.data_dir) &&
+		text_of(up->record, "consumers")[0] != '\0')
+		return waits(up,
+					 upgrade_text(up, "%s; it may be waiting for the consumers of the slots: %s",
+								  up->error.message, text_of(up->record, "consumers")));
 	if (result != STEP_DONE)
 		return result;
 	if (!control_file_load(up->old.data_dir, &control, &up->error))
@@ -450,7 +463,7 @@ analyze(void *context)
 		upgrade_run(up, up->new.bin_dir,
 					UPGRADE_WORDS("vacuumdb", "--all", "--analyze-in-stages", "--jobs=2",
 								  up->new.major >= 18 ? "--missing-stats-only" : "")))
-		return STEP_DONE;
+		return result_of(upgrade_analyze_parents(up));
 	return result_of(error_wrap(&up->error, "%s", hint));
 }
 

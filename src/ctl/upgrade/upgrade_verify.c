@@ -228,12 +228,15 @@ upgrade_verify_databases(Upgrade *up, PGconn *server, bool reads_pages)
 	return ok;
 }
 
-/* After pg_upgrade: does every database accept connections?  Reading pages could prune them. */
+/*
+ * After pg_upgrade, add the settings that it omits.  Does every database accept connections then?
+ * Reading pages could prune them.
+ */
 bool
 upgrade_verify_primary(Upgrade *up)
 {
 	PGconn *conn = upgrade_open_binary(up, &up->new, "");
-	bool ok = upgrade_verify_databases(up, conn, false);
+	bool ok = upgrade_restore_role_settings(up, conn) && upgrade_verify_databases(up, conn, false);
 	ControlFile control;
 
 	PQfinish(conn);
