@@ -48,10 +48,10 @@ printf 'Package: src:postgresql-*\nPin: release a=experimental\nPin-Priority: 90
 private_apt apt-get update
 
 # shellcheck disable=SC2046,SC2086 # package names have no spaces
-private_apt apt-get download $whole $alone \
+[ -z "$whole$alone" ] || private_apt apt-get download $whole $alone \
 	$(private_apt apt-cache depends --recurse --important $whole | grep -E '^(lib[a-z0-9.+-]*|zlib1g)$' | grep -v 'perl\|llvm\|libz3')
 for file in ./*.deb; do
-	dpkg-deb -x "$file" "$root"
+	[ ! -e "$file" ] || dpkg-deb -x "$file" "$root"
 done
 for name in $sources; do
 	private_apt apt-get source --download-only --only-source "$name"
