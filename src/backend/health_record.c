@@ -201,6 +201,8 @@ record_message(ErrorData *error)
 	{
 		lease_text_write(&health->error, error->message);
 		atomic_store(&health->error_ms, clock_now_ms());
+		if (error->sqlerrcode == ERRCODE_DISK_FULL && error->elevel >= FATAL)
+			atomic_store(&health->space.exhausted_ms, clock_now_ms());
 	}
 	else if (!IsUnderPostmaster)
 		record_postmaster_failure(health, error);

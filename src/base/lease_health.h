@@ -100,6 +100,9 @@ typedef struct LeaseSpace
 	/* written by node/self_check.c, as for a LeaseFault */
 	_Atomic int64_t replaced_ms;
 	_Atomic uint32_t is_inherited;
+
+	/* written by backend/health_record.c: when the server last crashed, or did not start, for ENOSPC */
+	_Atomic int64_t exhausted_ms;
 } LeaseSpace;
 
 typedef struct LeaseHealth

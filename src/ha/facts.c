@@ -571,11 +571,11 @@ ha_gather_facts(HaNode *node)
 		ha_site_facts(node) | ha_incomplete_facts(node);
 
 	/*
-	 * The standbys have given up their copies of that WAL, so a failover would discard it, and the
-	 * same cause would then fill the next primary.  Only an operator chooses that.
+	 * The same cause would fill the next primary.  The standbys have also given up their copies of
+	 * kept WAL, so a failover would discard it.  Only an operator chooses that.
 	 */
-	if (node->postgres.is_full_of_kept_wal && node->lease.is_held && !node->view.failover.exists &&
-		node->goal == HA_GOAL_NONE)
+	if ((node->postgres.is_full_of_kept_wal || node->postgres.is_full_like_predecessor) &&
+		node->lease.is_held && !node->view.failover.exists && node->goal == HA_GOAL_NONE)
 		facts &= ~(HA_FACT(CANDIDATE) | HA_FACT(SUCCESSOR) | HA_FACT(LOSSLESS));
 	return facts;
 }

@@ -275,6 +275,7 @@ typedef struct HaPostgres
 	bool		has_bad_watchdog;	/* it is required and cannot be used */
 	char concerns[CONCERNS_MAX];	/* JSON, see cluster/concerns.h; "" = none */
 	bool is_full_of_kept_wal;		/* its WAL volume is full of WAL that it must not discard */
+	bool is_full_like_predecessor;	/* it has no space, for which the last primary was replaced */
 	ArchiveState archive;
 	HaArchiveReplay archive_replay;
 	uint32_t archived_timeline; /* the highest one in the backup repository; 0 = unknown */

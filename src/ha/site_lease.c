@@ -176,9 +176,9 @@ is_stalled_alone(const HaNode *node)
 	const SiteReport *other = sites_other_report(&site->witness, node->settings.multisite.name);
 
 	return node->postgres.hang[0] != '\0' && !node->settings.is_paused && !ha_has_candidate(node) &&
-		   !node->postgres.is_full_of_kept_wal && site->standing == SITE_OURS && other != NULL &&
-		   other->can_take_over && other->mode == SITE_MODE_AUTOMATIC &&
-		   other->at_ms > node->wall_ms - other->ttl_ms;
+		   !node->postgres.is_full_of_kept_wal && !node->postgres.is_full_like_predecessor &&
+		   site->standing == SITE_OURS && other != NULL && other->can_take_over &&
+		   other->mode == SITE_MODE_AUTOMATIC && other->at_ms > node->wall_ms - other->ttl_ms;
 }
 
 /* Must the leader of the primary site let the lease expire?  If so, *verdict says why. */

@@ -222,6 +222,7 @@ health_watch_look(HealthWatch *watch, const HealthFacts *facts)
 	if (gap_ms < 0)
 		gap_ms = 0;
 	watch->looked_at_ms = facts->now_ms;
+	watch->disk_error = facts->probes[LEASE_PROBE_DISK].error;
 	for (HealthSign sign = 0; sign < HEALTH_SIGNS; sign++)
 	{
 		uint64_t	key = sign_key(facts, sign);
@@ -255,6 +256,14 @@ bool
 health_watch_misses_supervisor(const HealthWatch *watch)
 {
 	return watch->signs[HEALTH_SUPERVISOR].text[0] != '\0';
+}
+
+/* Does the disk probe fail for lack of space? */
+bool
+health_watch_lacks_space(const HealthWatch *watch)
+{
+	return watch->signs[HEALTH_DISK_ERROR].key != 0 &&
+		   (watch->disk_error == ENOSPC || watch->disk_error == EDQUOT);
 }
 
 /* Why it is said to hang; "" = it is not. */

@@ -74,6 +74,7 @@ typedef struct HealthWatch
 		int64_t		waited_ms;	/* as we have seen ourselves */
 		char		text[HA_HANG_MAX];	/* the verdict; "" = none yet */
 	}			signs[HEALTH_SIGNS];
+	int disk_error; /* errno of HEALTH_DISK_ERROR */
 } HealthWatch;
 
 extern void health_probe_read(const LeasePage *page, LeaseProbeKind kind, HealthProbe *probe);
@@ -83,6 +84,7 @@ extern void health_incomplete_read(const LeasePage *page, char cause[CLUSTER_INC
 extern void health_watch_look(HealthWatch *watch, const HealthFacts *facts);
 extern bool health_watch_is_calm(const HealthWatch *watch);
 extern bool health_watch_misses_supervisor(const HealthWatch *watch);
+extern bool health_watch_lacks_space(const HealthWatch *watch);
 extern const char *health_watch_verdict(const HealthWatch *watch);
 extern const char *health_watch_suspicion(const HealthWatch *watch);
 

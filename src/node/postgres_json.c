@@ -75,6 +75,7 @@ static const Field fields[] = {
 	FIELD(HaPostgres, has_bad_watchdog),
 	FIELD(HaPostgres, concerns),
 	FIELD(HaPostgres, is_full_of_kept_wal),
+	FIELD(HaPostgres, is_full_like_predecessor),
 	FIELD(HaPostgres, archive.timeline),
 	FIELD(HaPostgres, archive.lsn),
 	FIELD(HaPostgres, archive.gap_lsn),

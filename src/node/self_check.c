@@ -13,6 +13,8 @@
  *  (3) What every member would suffer alike, such as exhausted max_connections, is only reported.
  *  (4) A primary that accepts writes gets the text only while a standby could replace it, because
  *      it also ends the heartbeats.  Once replaced, it lets the others go first in the election.
+ *  (5) A lack of space is one fault, whether it shows as a full volume, a failed disk probe, crashes
+ *      or failing sessions.
  *-------------------------------------------------------------------------
  */
 #include "node/self_check.h"
@@ -33,6 +35,7 @@
 #define TROUBLE_MIN_MS	   2000	 /* a switchover is over before an error is published */
 #define ERROR_BEFORE_MS	   10000 /* an error this long before the trouble may be its cause */
 #define DISCARD_NOTED_MS   (INT64_C(24) * 3600 * 1000)
+#define EXHAUSTED_MS	   60000 /* so long after ENOSPC, that is why a server is down or has crashed */
 #define IDLE_SLOT_SECONDS  3600
 
 /* A volume with more than this is low only if it would be full within a day. */
@@ -44,8 +47,9 @@ typedef struct Check
 	const SelfFacts *facts;
 	LeaseHealth *health;
 	HaPostgres *postgres;
-	bool is_primary; /* and running */
-	bool is_standby; /* likewise */
+	bool is_primary;  /* and running */
+	bool is_standby;  /* likewise */
+	bool lacks_space; /* in any of the ways of invariant (5) */
 	char texts[CONCERN_COUNT][CONCERN_TEXT_MAX + LEASE_TEXT_MAX];
 } Check;
 
@@ -305,6 +309,13 @@ has_successor(const Check *check, LeaseFault fault)
 	return false;
 }
 
+static bool
+holds_leader_lock(const SelfFacts *facts)
+{
+	return facts->view != NULL && facts->view->has_leader &&
+		   cluster_is_leader(facts->view, facts->settings->name);
+}
+
 /* Returns whether the primary is to be replaced for a serious fault. */
 static bool
 judge_primary(Check *check, LeaseFault fault, bool is_inherited)
@@ -328,13 +339,15 @@ judge_fault(Check *check, LeaseFault fault, Severity severity)
 	_Atomic int64_t *replaced_ms =
 		fault == FAULT_SPACE ? &health->space.replaced_ms : &health->replaced_ms[fault];
 	bool has_leader = facts->view != NULL && facts->view->has_leader;
-	bool is_leader = has_leader && cluster_is_leader(facts->view, facts->settings->name);
+	bool is_leader = holds_leader_lock(facts);
 	bool is_unfit = check->is_standby && severity >= FAULT_CONFIRMED;
 	bool was_unfit;
 
 	if (severity == FAULT_ABSENT || check->is_standby)
 		atomic_store(is_inherited, 0);
-	else if (check->is_primary && another_was_replaced(facts, fault))
+	else if ((check->is_primary || is_leader) &&
+			 (another_was_replaced(facts, fault) ||
+			  (fault != LEASE_FAULT_COMMAND && atomic_load(&health->space.is_inherited) != 0)))
 		atomic_store(is_inherited, 1);
 	if (check->is_primary && severity == FAULT_SERIOUS)
 		is_unfit = judge_primary(check, fault, atomic_load(is_inherited) != 0);
@@ -357,16 +370,36 @@ judge_fault(Check *check, LeaseFault fault, Severity severity)
 							: faults[fault].text);
 }
 
-/* The table of ha/space_plan.c decides whether only a failover is left. */
+/*
+ * The table of ha/space_plan.c decides whether only a failover is left for a full volume.  The HA
+ * loop replaces a server that is down or fails the disk probe by rules of its own, so it is told when
+ * invariant (2) forbids that.
+ */
 static void
 check_full(Check *check)
 {
-	Severity severity = FAULT_ABSENT;
+	LeaseSpace *space = &check->health->space;
+	bool is_full = check->texts[CONCERN_DISK_FULL][0] != '\0';
+	bool is_down = !check->is_primary && !check->is_standby;
+	bool has_crashed = is_recent(check, atomic_load(&space->exhausted_ms), EXHAUSTED_MS);
+	bool is_exhausted = health_watch_lacks_space(check->facts->watch) || (is_down && has_crashed);
+	Severity severity;
 
-	if (check->texts[CONCERN_DISK_FULL][0] != '\0')
-		severity = atomic_load(&check->health->space.wants_failover) != 0 ? FAULT_SERIOUS
-																		  : FAULT_CONFIRMED;
+	check->lacks_space = is_full || is_exhausted || has_crashed ||
+						 (is_down && atomic_load(&check->health->is_full) != 0);
+	if (is_full)
+		severity = atomic_load(&space->wants_failover) != 0 ? FAULT_SERIOUS : FAULT_CONFIRMED;
+	else
+		severity = check->lacks_space ? FAULT_SUSPECTED : FAULT_ABSENT;
 	judge_fault(check, FAULT_SPACE, severity);
+
+	is_exhausted = is_exhausted && holds_leader_lock(check->facts);
+	check->postgres->is_full_like_predecessor =
+		is_exhausted && atomic_load(&space->is_inherited) != 0;
+	if (check->postgres->is_full_like_predecessor)
+		(void) judge_primary(check, FAULT_SPACE, true);
+	else if (is_exhausted && is_down)
+		atomic_store(&space->replaced_ms, check->facts->now_ms);
 }
 
 static void
@@ -495,7 +528,7 @@ check_error(Check *check)
 }
 
 /*
- * Set postgres->concerns and is_full_of_kept_wal, and add to "hang", which must be cleared or set by
+ * Set postgres->concerns and its is_full_* flags, and add to "hang", which must be cleared or set by
  * the probes before.  Its other fields must be up to date.  Worker and supervisor may both call it.
  */
 void
@@ -522,6 +555,9 @@ self_check(const SelfFacts *facts, HaPostgres *postgres)
 	check_sessions(&check);
 	check_crashes(&check);
 	check_command(&check);
+	if (check.lacks_space && check.is_primary && holds_leader_lock(facts) &&
+		postgres->hang[0] != '\0')
+		atomic_store(&facts->health->space.replaced_ms, facts->now_ms);
 	check_error(&check);
 	add_message(&check, CONCERN_CITUS_DATA_MISSING, &facts->health->citus_lost);
 	memset(postgres->concerns, 0, sizeof(postgres->concerns));

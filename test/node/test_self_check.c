@@ -6,6 +6,7 @@
  * Member "a" is the primary, and "b" its standby.
  *-------------------------------------------------------------------------
  */
+#include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -32,6 +33,7 @@ set_up(void **state)
 {
 	(void) state;
 	memset(&health, 0, sizeof(health));
+	memset(&watch, 0, sizeof(watch));
 	memset(&postgres, 0, sizeof(postgres));
 	members[0] = (Member){ .name = "a" };
 	members[1] = (Member){ .name = "b", .api_url = "http://b", .state = MEMBER_RUNNING };
@@ -251,6 +253,66 @@ full_primary_is_replaced_once_and_only_by_a_member_with_room(void **state)
 }
 
 static void
+fail_disk_probe(int error)
+{
+	HealthFacts probed = { .now_ms = facts.now_ms, .disk_timeout_ms = 10000, .has_data = true };
+
+	probed.probes[LEASE_PROBE_DISK] =
+		(HealthProbe){ .is_there = true, .error = error, .failing_ms = 1 };
+	health_watch_look(&watch, &probed);
+	(void) check_after(100);
+}
+
+static void
+crash_for_lack_of_space_counts_as_the_one_failover(void **state)
+{
+	(void) state;
+	postgres.server = HA_SERVER_STOPPED;
+	for (int lacks_space = 0; lacks_space <= 1; lacks_space++)
+	{
+		view.leader[0] = 'a';
+		health.space.exhausted_ms = lacks_space ? facts.now_ms : 0;
+		assert_false(check_after(100));
+		assert_false(postgres.is_full_like_predecessor);
+		view.leader[0] = 'b';
+		assert_false(check_after(100));
+		assert_int_equal(has(CONCERN_REPLACED_SPACE), lacks_space);
+	}
+}
+
+static void
+successor_is_replaced_for_no_sign_of_the_same_lack_of_space(void **state)
+{
+	char replaced[] = "{\"replaced_for_space\":\"x\"}";
+
+	(void) state;
+	members[1].concerns_json = replaced;
+	fail_disk_probe(ENOSPC);
+	assert_true(postgres.is_full_like_predecessor);
+	assert_true(has(CONCERN_NOT_REPLACED));
+	fail_disk_probe(EIO);
+	assert_false(postgres.is_full_like_predecessor);
+	fail_disk_probe(0);
+	for (int i = 0; i < 5; i++)
+	{
+		health.space.exhausted_ms = facts.now_ms;
+		postgres.server = HA_SERVER_STOPPED;
+		assert_false(check_after(100));
+		assert_true(postgres.is_full_like_predecessor);
+		postgres.server = HA_SERVER_RUNNING;
+		assert_false(crash_after(1000));
+		assert_false(postgres.is_full_like_predecessor);
+	}
+	assert_false(check_after(2 * MINUTE));
+
+	/* crashes with another cause are a new fault */
+	assert_false(check_after(6 * MINUTE));
+	assert_false(crash_after(1000));
+	assert_false(crash_after(1000));
+	assert_true(crash_after(1000));
+}
+
+static void
 idle_slot_is_reported_long_before_it_does_harm(void **state)
 {
 	LeaseIdleSlot *slot = &health.space.idle_slot;
@@ -312,6 +374,8 @@ main(void)
 		cmocka_unit_test_setup(large_volume_is_low_only_while_it_fills, set_up),
 		cmocka_unit_test_setup(full_primary_is_replaced_once_and_only_by_a_member_with_room,
 							   set_up),
+		cmocka_unit_test_setup(crash_for_lack_of_space_counts_as_the_one_failover, set_up),
+		cmocka_unit_test_setup(successor_is_replaced_for_no_sign_of_the_same_lack_of_space, set_up),
 		cmocka_unit_test_setup(idle_slot_is_reported_long_before_it_does_harm, set_up),
 		cmocka_unit_test_setup(lasting_trouble_quotes_the_error_without_passwords, set_up),
 	};
