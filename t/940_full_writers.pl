@@ -81,6 +81,7 @@ $cluster->edit_config({ disk => { prefer_writes => JSON::PP::false, max_retained
 SmallDisks::stop_archive($cluster);
 SmallDisks::write_wal($node, 24);
 $node->wait_for_finding('disk_full');
+like($node->wait_for_finding('wal_limit_raised'), qr/20 MB/, 'a limit that is not used as written is reported');
 $node->sql('SET patroni.ignore_disk_full = on; INSERT INTO applied VALUES (1)', database => 'source');
 $node->wait_for_log(qr/cannot apply the publisher's changes: a volume/, $node->log_size);
 is($node->sql('SELECT count(*) FROM applied'), 0, 'a subscription waits on a full volume');

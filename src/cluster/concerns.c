@@ -51,6 +51,10 @@ const ConcernKind concern_kinds[CONCERN_COUNT] = {
 	[CONCERN_LOCKS_EXHAUSTED] = { "locks_exhausted", CONCERN_IS_REASON,
 								  "End that session, on that node: kill PID. If it needs so many "
 								  "locks, raise max_locks_per_transaction." },
+	[CONCERN_REPLICATION_EXHAUSTED] = { "replication_exhausted", CONCERN_IS_REASON,
+										"Remove a consumer, or raise the limit: patroni_ctl "
+										"edit-config -p NAME=VALUE, then: patroni_ctl restart "
+										"--rolling" },
 	[CONCERN_CLIENTS_UNKNOWN] = { "clients_unknown", CONCERN_IS_NOTE,
 								  "PostgreSQL's log names the clients. If they are yours, add them "
 								  "to pg_hba." },
@@ -69,6 +73,9 @@ const ConcernKind concern_kinds[CONCERN_COUNT] = {
 						  "Find the cause in PostgreSQL's log and in the kernel's: journalctl -k" },
 	[CONCERN_WAL_DISCARDED] = { "wal_discarded", CONCERN_IS_NOTE,
 								"Repair what retained the WAL, or enlarge the volume." },
+	[CONCERN_WAL_LIMIT_RAISED] = { "wal_limit_raised", CONCERN_IS_NOTE,
+								   "Check the value and its unit, or lower wal_keep_size: "
+								   "patroni_ctl edit-config" },
 	[CONCERN_REPLACED_CRASHES] = { "replaced_for_crashes", CONCERN_IS_NOTE, REPLACED_HINT },
 	[CONCERN_REPLACED_SESSIONS] = { "replaced_for_sessions", CONCERN_IS_NOTE, REPLACED_HINT },
 	[CONCERN_REPLACED_COMMAND] = { "replaced_for_health_command", CONCERN_IS_NOTE, REPLACED_HINT },

@@ -12,9 +12,11 @@
 #include "worker/client_faults.h"
 
 #include "fmgr.h"
+#include "replication/slot.h"
 #include "storage/lock.h"
 
 #include "backend/client_record.h"
+#include "backend/compat.h"
 #include "cluster/concerns.h"
 
 /* Failures count if they have lasted this long, and the last one is this recent. */
@@ -94,6 +96,48 @@ report_lock_table(HaPostgres *postgres, bool is_full, int64 now_ms)
 	concerns_add(postgres->concerns, CONCERN_LOCKS_EXHAUSTED, text);
 }
 
+/*
+ * The name of a limit that leaves no room for another standby or consumer, or NULL.  A base backup
+ * frees its temporary slot and its senders by itself.  The fields are read without their locks,
+ * because only a lasting result is reported.
+ */
+static const char *
+exhausted_limit(void)
+{
+	bool has_slot = max_replication_slots == 0;
+	bool has_sender = max_wal_senders == 0;
+
+	for (int i = 0; i < max_replication_slots && !has_slot; i++)
+	{
+		const volatile ReplicationSlot *slot = &ReplicationSlotCtl->replication_slots[i];
+
+		has_slot = !slot->in_use || slot->data.persistency != RS_PERSISTENT;
+	}
+	for (int i = 0; i < max_wal_senders && !has_sender; i++)
+	{
+		const volatile WalSnd *sender = &WalSndCtl->walsnds[i];
+
+		has_sender = sender->pid == 0 || sender->state == WALSNDSTATE_BACKUP;
+	}
+	if (!has_slot)
+		return "max_replication_slots";
+	return has_sender ? NULL : "max_wal_senders";
+}
+
+static void
+report_replication(HaPostgres *postgres, int64 now_ms)
+{
+	static int64 had_room_ms;
+	const char *limit = exhausted_limit();
+
+	if (limit == NULL || had_room_ms == 0)
+		had_room_ms = now_ms;
+	else if (now_ms - had_room_ms >= LASTING_MS)
+		concerns_add(
+			postgres->concerns, CONCERN_REPLICATION_EXHAUSTED,
+			psprintf("has no room for another standby or consumer: all of %s are in use", limit));
+}
+
 /* Has the lock table been full since the last session started? */
 bool
 client_faults_lock_table_was_full(void)
@@ -109,6 +153,7 @@ client_faults_report(HaPostgres *postgres, int64 now_ms)
 {
 	const ClientRecord *record = find_record();
 
+	report_replication(postgres, now_ms);
 	if (record == NULL)
 		return;
 	report_lock_table(postgres, is_lasting(&record->locks, now_ms), now_ms);

@@ -25,6 +25,7 @@
 #include "postgres/postgres_dir.h"
 #include "worker/client_faults.h"
 #include "worker/session_probe.h"
+#include "worker/wal_limit.h"
 
 #define HEALTH_LOOK_MS	100
 #define STATUS_CHECK_MS 3000
@@ -116,4 +117,5 @@ health_look(Worker *worker, int64_t now_ms, HaPostgres *postgres)
 	repair_status(now_ms);
 	session_probe_turn(worker, now_ms);
 	client_faults_report(postgres, now_ms);
+	wal_limit_report(postgres);
 }

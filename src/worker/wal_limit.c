@@ -26,6 +26,7 @@
 #include "storage/lwlock.h"
 
 #include "backend/compat.h"
+#include "cluster/concerns.h"
 #include "ha/space_plan.h"
 #include "worker/space_users.h"
 #include "worker/wal_holders.h"
@@ -536,4 +537,19 @@ int
 wal_limit_timeout_ms(void)
 {
 	return has_little_room(&wal_volume) || has_little_room(&data_volume) ? TIGHT_TURN_MS : INT_MAX;
+}
+
+/* Add to postgres->concerns if a primary does not use a limit of the operator as it is written. */
+void
+wal_limit_report(HaPostgres *postgres)
+{
+	char text[CONCERN_TEXT_MAX];
+
+	if (wal_volume.plan.raised_bytes == 0 || postgres->is_in_recovery)
+		return;
+	snprintf(text, sizeof(text),
+			 "limits retained WAL to %lld MB, the lowest possible value, because "
+			 "disk.max_retained_wal or disk.wal_limit is lower",
+			 (long long) (wal_volume.plan.raised_bytes >> 20));
+	concerns_add(postgres->concerns, CONCERN_WAL_LIMIT_RAISED, text);
 }

@@ -11,5 +11,6 @@
 
 extern void wal_limit_turn(Worker *worker, void *argument);
 extern int wal_limit_timeout_ms(void);
+extern void wal_limit_report(HaPostgres *postgres);
 
 #endif /* PATRONI_WORKER_WAL_LIMIT_H */
