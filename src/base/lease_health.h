@@ -101,7 +101,7 @@ typedef struct LeaseSpace
 	_Atomic int64_t replaced_ms;
 	_Atomic uint32_t is_inherited;
 
-	/* written by backend/health_record.c: when the server last crashed, or did not start, for ENOSPC */
+	/* written there and by backend/health_record.c: when the server was last down for ENOSPC */
 	_Atomic int64_t exhausted_ms;
 } LeaseSpace;
 

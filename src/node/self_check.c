@@ -385,6 +385,9 @@ check_full(Check *check)
 	bool is_exhausted = health_watch_lacks_space(check->facts->watch) || (is_down && has_crashed);
 	Severity severity;
 
+	/* a start that has failed for lack of space is repeated when there is space again */
+	if (is_down && health_watch_lacks_space(check->facts->watch))
+		atomic_store(&space->exhausted_ms, check->facts->now_ms);
 	check->lacks_space = is_full || is_exhausted || has_crashed ||
 						 (is_down && atomic_load(&check->health->is_full) != 0);
 	if (is_full)
