@@ -36,7 +36,8 @@ unlike($standby->log_text, qr/all replication slots are in use/, 'so does the cl
 
 $leader->sql(q{SELECT pg_drop_replication_slot('s2'), pg_drop_replication_slot('s3')});
 $cluster->is_soon(sub { $leader->findings->{replication_exhausted} // 'gone' }, 'gone', 'the reason ends with a free slot');
-$cluster->run_beside($_, [ qw(pg_receivewal -U postgres -h), $cluster->{sockets}, '-p', $leader->{port}, '-D', PatroniCluster::make_directory("$cluster->{base}/$_") ])
+local $ENV{PGPASSWORD} = $leader->{passwords}{replication};
+$cluster->run_beside($_, [ qw(pg_receivewal -U replicator -h), $leader->{host}, '-p', $leader->{port}, '-D', PatroniCluster::make_directory("$cluster->{base}/$_") ])
   for qw(one two);
 like($leader->wait_for_finding('replication_exhausted'), qr/max_wal_senders/, 'senders are reported likewise');
 like(ctl('check'), qr/max_wal_senders is 3, and members and consumers need 3/, '... also by check');
