@@ -36,8 +36,10 @@ freeze_process($second, "application_name = '$third->{name}'");
 $second->sql('INSERT INTO t VALUES (2)');
 $ahead->wait_for_sql('SELECT count(*) = 2 FROM t');
 is($second->sql('SELECT timeline_id FROM pg_control_checkpoint()'), 1, 'timeline 2 has no checkpoint');
+$ahead->freeze('supervisor');    # or the candidate would get its WAL
 $second->kill9;
 $cluster->wait_for_leader(is => $third);
+$ahead->thaw;
 $cluster->wait_until_streaming;
 like($ahead->log_text, qr/pg_rewind completed/, 'the standby is rewound');
 is($ahead->sql('TABLE t'), 1, 'and has the rows of the new primary');

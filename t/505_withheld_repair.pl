@@ -90,6 +90,7 @@ write_until_received('promoted', $tagged);
 freeze_sender_of($tagged);
 write_until_received('lost', $ahead);
 $leader->kill9;
+$cluster->put_key('failover', '{"member":"node4","discard_wal":true}');
 $cluster->delete_key('leader');
 $cluster->wait_for_leader(is => $tagged);
 

@@ -5,7 +5,7 @@
 use strict;
 use warnings;
 
-use ManualCluster qw(create_cluster page section fetch follow sql leader settle move_leader_off);
+use ManualCluster qw(create_cluster expect_nodes page section fetch follow sql leader settle move_leader_off);
 use PatroniCluster;
 use Test::More;
 
@@ -89,6 +89,24 @@ promote_alone(1);
 follow($_, 'systemctl enable') for 2, 3;
 settle();
 is(sql($_, 'TABLE commits'), "1\n2", "host $_ has what was written without a DCS") for 1 .. 3;
+
+section('recover', 'Changing all addresses');
+follow($_, 'systemctl disable --now patroni_supervisor') for 3, 2, 1;
+for my $host (1 .. 3)
+{
+	follow($host, $_) for 'systemctl disable --now patroni_store', 'mv', 'rm';
+}
+my $members = fetch('members:');
+
+for my $host (4 .. 6)
+{
+	$hosts->change_address($host - 3, $host);
+	$hosts->edit($host, '/etc/patroni_bgw/main.yml', sub { s/^members:.*\n(?: +-.*\n)+/$members/m });
+	follow($host, 'patroni_ctl setup');
+}
+expect_nodes(4 .. 6);
+settle();
+is(sql($_, 'TABLE commits'), "1\n2", "host $_ has the data at its new address") for 4 .. 6;
 is(page('recover')->left_out, '', 'no command of the page is left out');
 
 done_testing();

@@ -152,6 +152,8 @@ typedef struct Member
 	char *concerns_json;						/* owned; ours, see concerns.h; NULL = none */
 	char *unreachable_json; /* owned; ours, see cluster_is_unreachable(); NULL = none */
 	bool commits_wait;		/* ours: a primary whose standbys have stopped confirming WAL */
+
+	char *former_members_json; /* owned; ours, see ha/dcs_loss.c; NULL = none */
 } Member;
 
 /* Why a user's slot must survive a change of the leader; see ha/user_slots.h. */
@@ -214,6 +216,7 @@ typedef struct FailoverRequest
 	char		refused[CLUSTER_REASON_MAX];	/* ours: why the last one was refused, in a
 											 * cleared key: {"refused": "..."}; "" = absent */
 	int64_t wait_ms; /* ours: how long a switchover may wait for its candidate; 0 = absent */
+	bool discards_wal; /* ours: the candidate does not get the WAL of other standbys first */
 	uint64_t	version;
 } FailoverRequest;
 

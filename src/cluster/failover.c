@@ -82,6 +82,7 @@ failover_from_text(FailoverRequest *request, const char *text)
 		if (request->candidate[0] == '\0')
 			cluster_json_get_text(object, "site", request->site, sizeof(request->site));
 		read_schedule(request, json_object_get(object, "scheduled_at"));
+		request->discards_wal = json_is_true(json_object_get(object, "discard_wal"));
 		request->wait_ms = json_integer_value(json_object_get(object, "wait_ms"));
 		if (request->wait_ms < 0 || request->wait_ms > INT32_MAX || request->leader[0] == '\0')
 			request->wait_ms = 0;
@@ -113,6 +114,8 @@ failover_to_json(const FailoverRequest *request)
 		ok = cluster_json_put(object, "site", cluster_json_text(request->site));
 	if (ok && schedule[0] != '\0')
 		ok = cluster_json_put(object, "scheduled_at", cluster_json_text(schedule));
+	if (ok && request->discards_wal)
+		ok = cluster_json_put(object, "discard_wal", json_true());
 	if (ok && request->wait_ms > 0)
 		ok = cluster_json_put(object, "wait_ms", json_integer(request->wait_ms));
 	return cluster_json_end(object, ok);

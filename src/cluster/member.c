@@ -34,6 +34,7 @@ member_free(Member *member)
 	free(member->scheduled_restart_json);
 	free(member->concerns_json);
 	free(member->unreachable_json);
+	free(member->former_members_json);
 	member_init(member);
 }
 
@@ -43,10 +44,11 @@ member_copy(Member *to, const Member *from)
 {
 	*to = *from;
 	to->tags_json = to->pending_restart_reason_json = to->scheduled_restart_json = NULL;
-	to->concerns_json = to->unreachable_json = NULL;
+	to->concerns_json = to->unreachable_json = to->former_members_json = NULL;
 	if (cluster_text_dup(&to->tags_json, from->tags_json) &&
 		cluster_text_dup(&to->concerns_json, from->concerns_json) &&
 		cluster_text_dup(&to->unreachable_json, from->unreachable_json) &&
+		cluster_text_dup(&to->former_members_json, from->former_members_json) &&
 		cluster_text_dup(&to->pending_restart_reason_json, from->pending_restart_reason_json) &&
 		cluster_text_dup(&to->scheduled_restart_json, from->scheduled_restart_json))
 		return true;
@@ -149,6 +151,7 @@ read_fields(Member *member, json_t *object)
 	json_t	   *restart = json_object_get(object, "scheduled_restart");
 	json_t *concerns = json_object_get(object, "concerns");
 	json_t *unreachable = json_object_get(object, "unreachable");
+	json_t *former = json_object_get(object, "former_members");
 
 	cluster_json_get_text(object, "conn_url", member->conn_url, sizeof(member->conn_url));
 	cluster_json_get_text(object, "api_url", member->api_url, sizeof(member->api_url));
@@ -190,6 +193,8 @@ read_fields(Member *member, json_t *object)
 		return false;
 	if (!cluster_json_fragment(json_is_array(unreachable) ? unreachable : NULL,
 							   &member->unreachable_json))
+		return false;
+	if (!cluster_json_fragment(json_is_array(former) ? former : NULL, &member->former_members_json))
 		return false;
 	return cluster_json_fragment(json_is_object(tags) ? tags : NULL, &member->tags_json) &&
 		cluster_json_fragment(json_is_object(reason) ? reason : NULL, &member->pending_restart_reason_json) &&
@@ -281,6 +286,7 @@ member_to_text(const Member *member)
 		cluster_json_text(member->archive.failing));
 	PUT_RAW(member->concerns_json != NULL, "concerns", member->concerns_json);
 	PUT_RAW(member->unreachable_json != NULL, "unreachable", member->unreachable_json);
+	PUT_RAW(member->former_members_json != NULL, "former_members", member->former_members_json);
 	PUT(member->commits_wait, "commits_wait", json_true());
 	PUT(member->is_cut_off, "cut_off", json_true());
 	PUT(member->misses_leader, "misses_leader", json_true());

@@ -45,6 +45,16 @@ hint_for_stopped(const Judgement *judgement, const char *usual)
 	return operation_table[id].advice;
 }
 
+static const char *
+hint_for_election(const ClusterView *view)
+{
+	for (int i = 0; view != NULL && i < view->n_members; i++)
+		if (view->members[i].former_members_json != NULL && !view->members[i].is_paused)
+			return "The DCS has no record of this cluster. Start all members. If one has lost its "
+				   "data or will not return, run \"patroni_ctl failover\".";
+	return SEE_EXPLAIN;
+}
+
 /*
  * The member whose status tells whether writes are accepted; "" if there is none.
  * A paused cluster can have a primary without a leader key.  A primary that runs on heartbeats
@@ -265,8 +275,9 @@ judge_writes(Judgement *judgement)
 	if (name[0] == '\0')
 	{
 		verdict_add(judgement, REASON_NO_LEADER, NULL,
-					facts->is_dcs_reachable ? hint_for_stopped(judgement, SEE_EXPLAIN)
-											: hint_for_dcs(facts),
+					facts->is_dcs_reachable
+						? hint_for_stopped(judgement, hint_for_election(facts->view))
+						: hint_for_dcs(facts),
 					facts->is_dcs_reachable ? "the cluster has no leader" : "no leader is known");
 		if (!facts->is_dcs_reachable || !voters_are_awaited(facts->view, awaited, sizeof(awaited)))
 			return failure;

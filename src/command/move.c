@@ -170,6 +170,7 @@ move_read(Move *move, bool is_switchover, const json_t *body, Answer *answer)
 		answer->status = 400;
 		return false;
 	}
+	request->discards_wal = !is_switchover && json_is_true(json_object_get(body, "discard_wal"));
 	request->is_scheduled = request->scheduled_at[0] != '\0';
 	if (request->candidate[0] != '\0')
 		request->site[0] = '\0';

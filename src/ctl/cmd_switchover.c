@@ -161,8 +161,10 @@ warn_of_more_wal(const Change *change)
 
 		if (other->timeline == candidate->timeline &&
 			other->xlog_location > candidate->xlog_location)
-			printf("Member %s has reported WAL that %s lacks. Any commits in it can be lost.\n",
-				   other->name, candidate->name);
+			printf("Member %s has reported WAL that %s lacks. %s\n", other->name, candidate->name,
+				   change->ctl->flags[OPTION_DISCARD_WAL]
+					   ? "Any commits in it will be lost."
+					   : "Any commits in it are lost unless it can be streamed first.");
 	}
 }
 
@@ -230,7 +232,8 @@ request_body(const Change *change)
 	const char *at = change->scheduled_at[0] != '\0' ? change->scheduled_at : NULL;
 
 	if (strcmp(change->action, "failover") == 0)
-		return json_pack("{s:s?}", "candidate", candidate);
+		return json_pack("{s:s?,s:o*}", "candidate", candidate, "discard_wal",
+						 change->ctl->flags[OPTION_DISCARD_WAL] ? json_true() : NULL);
 	return json_pack("{s:s?,s:s?,s:s?,s:s*}", "leader", change->leader, "candidate", candidate, "scheduled_at", at, "site", change->ctl->values[OPTION_SITE]);
 }
 
@@ -248,6 +251,7 @@ write_to_store(const Change *change)
 
 	memset(&request, 0, sizeof(request));
 	request.exists = true;
+	request.discards_wal = change->ctl->flags[OPTION_DISCARD_WAL];
 	if (strcmp(change->action, "switchover") == 0 && change->leader != NULL)
 		snprintf(request.leader, sizeof(request.leader), "%s", change->leader);
 	snprintf(request.candidate, sizeof(request.candidate), "%s", change->candidate);

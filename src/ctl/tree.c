@@ -191,6 +191,9 @@ static const CtlOption switchover_options[] = {
 };
 static const CtlOption failover_options[] = {
 	GROUP, CANDIDATE, { OPTION_LEADER, "| --leader, --primary, --master", "TEXT", "", NULL, false },
+	{ OPTION_DISCARD_WAL, "--discard-wal", NULL,
+	  "Do not get the WAL of the other standbys first. Commits that only they have are lost.", NULL,
+	  false },
 	{ OPTION_PRIMARY_IS_DOWN, "--primary-is-down", NULL,
 	  "With heartbeat_timeout: do not wait for the lost members. Causes split-brain if the primary "
 	  "still runs.",

@@ -11,12 +11,15 @@
  *  (1) A standby that may lack WAL does not acquire the leader lock before it has reached the
  *      end of the archive, whatever its lag is and whoever has named it.
  *  (2) It waits only while replay advances at least once in patience_ms().
- *  (3) A standby that was current does not access the repository.
+ *  (3) A standby that was current does not wait for the repository.
  *  (4) After a timeout, reading is suspended until replay has stood still once more.  Recovery
  *      tries the archive first, so a repository that hangs also blocks the WAL in pg_wal.
  *  (5) A standby site does not take an expired site lease before (1) holds for its leader.  That
  *      begins to read before the expiry, so a repository that was lost with the other site
  *      usually adds no delay.
+ *  (6) An asynchronous standby was not current if the leader outlived its stream, so it probes the
+ *      leader when the stream ends.  That is noticed a moment late.  If the leader is silent, the
+ *      standby therefore reads the archive while the lock has yet to expire.
  *-------------------------------------------------------------------------
  */
 #include <string.h>
@@ -25,6 +28,7 @@
 #include "ha/internal.h"
 
 #define PATIENCE_MIN_MS 10000
+#define PROBE_ROUND		INT64_MAX /* no election gets that far */
 
 static int64_t
 patience_ms(const HaNode *node)
@@ -83,19 +87,61 @@ is_site_candidate(HaNode *node)
 	return node->now_ms >= from_ms;
 }
 
+/* Invariant (6). */
+static void
+probe_leader(HaNode *node)
+{
+	const HaPostgres *postgres = &node->postgres;
+	const Member *leader = ha_leader_member(node);
+	HaAction *action;
+
+	/* WAL beyond the stream has come from the archive, which may have more */
+	if (node->seen.read_ahead_ms != 0 && postgres->replayed_lsn > postgres->received_lsn)
+		node->streamed_ms = 0;
+	if (leader == NULL || postgres->is_streaming || postgres->archive_replay != HA_ARCHIVE_UNREAD)
+	{
+		node->seen.read_ahead_ms = 0;
+		return;
+	}
+	if (node->streamed_ms <= node->seen.stream_probed_ms || leader->api_url[0] == '\0' ||
+		node->settings.is_standby_cluster || !ha_is_running(node) ||
+		(ha_sync_is_active(node) && ha_sync_names_member(node, node->settings.name)))
+		return;
+	node->seen.stream_probed_ms = node->streamed_ms;
+	action = ha_add(node, HA_ASK_PEER, "ask", "the WAL stream has ended");
+	ha_name_copy(action->member, sizeof(action->member), leader->name);
+	ha_name_copy(action->url, sizeof(action->url), leader->api_url);
+	action->round = PROBE_ROUND;
+	action->timeout_ms = HA_PATIENT_ASK_MS;
+}
+
+/* If "peer" is the response to that probe, or its timeout, use it and return true. */
+bool
+ha_archive_take_probe(HaNode *node, const HaPeer *peer)
+{
+	if (peer->round != PROBE_ROUND)
+		return false;
+	if (peer->is_reachable && !peer->is_in_recovery)
+		node->streamed_ms = 0;
+	else if (!peer->is_reachable && !node->view.failover.exists)
+		node->seen.read_ahead_ms = node->now_ms + node->settings.ttl_ms / 2;
+	return true;
+}
+
 /* Should restore_command read the repository now?  It does until the lock or lease is taken. */
 bool
 ha_reads_archive(const HaNode *node)
 {
-	return node->seen.archive.advanced_ms != 0 && !node->seen.archive.is_suspended;
+	return (node->seen.archive.advanced_ms != 0 && !node->seen.archive.is_suspended) ||
+		   node->now_ms < node->seen.read_ahead_ms;
 }
 
 /* Does this member stay out of the election for that? */
 bool
 ha_awaits_archive(const HaNode *node)
 {
-	return ha_reads_archive(node) && node->postgres.archive_replay == HA_ARCHIVE_UNREAD &&
-		   !node->seen.archive.has_timed_out;
+	return node->seen.archive.advanced_ms != 0 && !node->seen.archive.is_suspended &&
+		   node->postgres.archive_replay == HA_ARCHIVE_UNREAD && !node->seen.archive.has_timed_out;
 }
 
 static void
@@ -122,6 +168,7 @@ ha_archive_look(HaNode *node)
 
 	if (ha_is_running(node) && postgres->is_observed && postgres->is_streaming)
 		node->streamed_ms = node->now_ms;
+	probe_leader(node);
 	if (postgres->archive_replay == HA_ARCHIVE_UNMANAGED ||
 		!(is_site_candidate(node) || (is_candidate(node) && !is_current(node))))
 	{

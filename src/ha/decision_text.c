@@ -18,6 +18,7 @@ static const char *const verb_actions[HA_VERB_COUNT] = {
 	[HA_DO_ACQUIRE] = "acquiring the leader lock",
 	[HA_DO_RELEASE] = "releasing the leader lock",
 	[HA_DO_ASK_PEERS] = "querying the other members",
+	[HA_DO_CATCH_UP] = "streaming before the election",
 	[HA_DO_CLAIM_TIMELINE] = "reserving the next timeline ID",
 	[HA_DO_MARK_TIMELINES] = "reserving timeline IDs in pg_wal",
 	[HA_DO_PREPARE] = "preparing the promotion",
@@ -78,6 +79,7 @@ static const struct
 	{ "primary-alive", NOT_PROMOTING },
 	{ "not-synchronous", NOT_PROMOTING },
 	{ "candidate-first", NOT_PROMOTING },
+	{ "dcs-lost", NOT_PROMOTING },
 	{ "missed-writes", NOT_PROMOTING },
 	{ "better-placed", NOT_PROMOTING },
 };

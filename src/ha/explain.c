@@ -84,6 +84,19 @@ explain_voters(const HaNode *node, Rows *rows)
 		say(rows, false, "%s", VOTERS_HINT);
 }
 
+/* Only this member's own election is known here; the others are affected by the same loss. */
+static void
+explain_dcs_loss(const HaNode *node, bool is_self, Rows *rows)
+{
+	char text[HA_REASON_MAX];
+
+	if (ha_awaits_former_member(node, text))
+		say(rows, false, "%s",
+			is_self && node->race.purpose == RACE_LEADER
+				? text
+				: "needs the positions of all members: the DCS has lost its data");
+}
+
 /* Does a standby only lack what was written on the newest timeline, and may it lead all the same? */
 static bool
 lacks_timeline(const HaNode *node, const Member *member)
@@ -283,6 +296,7 @@ explain_member(const HaNode *node, const Member *member, int64_t now_ms, Rows *r
 	{
 		explain_standby(node, member, position, rows);
 		explain_voters(node, rows);
+		explain_dcs_loss(node, is_self, rows);
 	}
 	if (member->is_cut_off)
 		say(rows, false, "its commits are waiting for standbys, and it cannot reach any other member");

@@ -45,6 +45,8 @@ __extension__ typedef unsigned __int128 HaFacts;
 	X(GRACE_OVER,		"the DCS has been unreachable for longer than the grace period") \
 	X(INITIALIZED,		"the cluster has a system identifier") \
 	X(INITIALIZE_TAKEN,	"another member is bootstrapping the cluster") \
+	X(DATA_ELSEWHERE,	"another member has data although the DCS has no cluster") \
+	X(FORMER_MEMBER,	"the DCS has lost its data and a former member may have more commits") \
 	X(NAME_TAKEN,		"another node uses this member's name") \
 	X(FOREIGN,			"the data directory belongs to another cluster") \
 	X(MAY_BOOTSTRAP,	"the configuration has a bootstrap section") \
@@ -96,6 +98,8 @@ __extension__ typedef unsigned __int128 HaFacts;
 	X(NO_FAILOVER,		"this member " HA_IS_TAGGED) \
 	X(LAGS,				"this member " HA_LAGS) \
 	X(ARCHIVE_UNREAD,	"the archive may have WAL that this member lacks") \
+	X(WAL_ELSEWHERE,	"a standby that will not be promoted has more WAL") \
+	X(POSITIONS_UNKNOWN,	"a standby that has not been queried may have more WAL") \
 	X(ASKING,			"responses of other members are pending") \
 	X(ASKED,			"the other members have been queried") \
 	X(PRIMARY_ALIVE,	"another member reports that it is a primary") \
@@ -163,6 +167,7 @@ enum
 	X(ACQUIRE,			"acquire the leader lock") \
 	X(RELEASE,			"release the leader lock") \
 	X(ASK_PEERS,		"query the other members") \
+	X(CATCH_UP,			"stream from that standby") \
 	X(CLAIM_TIMELINE,	"reserve the next timeline ID in the DCS") \
 	X(MARK_TIMELINES,	"reserve used timeline IDs in pg_wal") \
 	X(PREPARE,			"prepare the promotion") \
@@ -224,6 +229,7 @@ typedef enum HaSays
 	HA_SAYS_PROMISE,			/* to whom it has promised not to lead */
 	HA_SAYS_PAUSED_LEADER,		/* who may still accept writes, and what the operator can do */
 	HA_SAYS_SYNC,				/* what the sync key says */
+	HA_SAYS_FORMER_MEMBER,		/* which one, and what the operator can do */
 	HA_SAYS_UNREADY,			/* and what is in the way */
 	HA_SAYS_SITE,				/* what the site lease has to do with it */
 } HaSays;

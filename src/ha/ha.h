@@ -117,6 +117,7 @@ typedef struct HaSettings
 	const char *node_list;		/* see config/node_list.h */
 	const char *tags_json;		/* effective tags */
 	const char *initial_config;	/* text for a missing "config" key */
+	const char *former_members; /* names from before the DCS lost its keys: dcs_loss.c */
 } HaSettings;
 
 extern bool ha_settings_copy(HaSettings *to, const HaSettings *from);

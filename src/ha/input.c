@@ -79,6 +79,7 @@ take_view(HaNode *node, const ClusterView *view)
 		(node->failure.task == HA_TASK_CHECK_DIVERGENCE || node->failure.task == HA_TASK_REWIND ||
 		 node->failure.task == HA_TASK_BASEBACKUP || node->failure.task == HA_TASK_REMOVE_DATA))
 		node->failure.retry_ms = 0;
+	ha_dcs_loss_note_view(node, &copy);
 	cluster_view_free(&node->view);
 	node->view = copy;
 	site_mirror_read(&node->site.mirror, &node->view);
@@ -263,7 +264,7 @@ ha_take_input(HaNode *node, const HaInput *input)
 				ha_heartbeat_answered(node, input->peer);
 			else if (input->peer->is_silence)
 				ha_survey_answered(node, input->peer);
-			else
+			else if (!ha_archive_take_probe(node, input->peer))
 				ha_peer_answered(node, input->peer);
 			break;
 		case HA_INPUT_TASK:

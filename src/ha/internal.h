@@ -313,6 +313,18 @@ typedef struct HaArchiveWait
 	bool is_suspended;
 } HaArchiveWait;
 
+/* A candidate that streams from another standby: changed in catch_up.c only. */
+typedef struct HaCatchUp
+{
+	Lsn target_lsn; /* 0 = it does not wait */
+	char source[CLUSTER_NAME_MAX];
+	uint64_t progress;					 /* changes when WAL is received or replayed */
+	int64_t advanced_ms;				 /* when it last did */
+	uint64_t request_version;			 /* of the key "failover" for which these were tried: */
+	uint64_t tried[CLUSTER_MEMBERS_MAX]; /* hashes of the sources' names */
+	int n_tried;
+} HaCatchUp;
+
 /* A standby that makes no progress: changed in goal/repair.c, and in task.c where tasks end. */
 typedef struct HaRepair
 {
@@ -500,6 +512,10 @@ struct HaNode
 		uint32_t	claimed_timeline;
 		bool		is_wal_end_known;
 		HaArchiveWait archive;
+		int64_t stream_probed_ms; /* streamed_ms when the leader was last probed: archive.c */
+		int64_t read_ahead_ms;	  /* until then the archive is read under a silent leader */
+		HaCatchUp catch_up;
+		bool is_config_deleted; /* dcs_loss.c */
 	}			seen;
 
 	/* --- Saved; reset if the other process saved nothing. --- */
@@ -671,6 +687,7 @@ extern void ha_slot_at(const HaNode *node, const Member *upstream, char slot[64]
 extern bool ha_is_in_site(const Member *member, const char *site);
 extern const Member *ha_clone_source(const HaNode *node);
 extern bool ha_request_is_due(const HaNode *node);
+extern bool ha_is_failover_to_me(const HaNode *node);
 extern bool ha_request_favors(const HaNode *node, const HaPeer *peer);
 extern bool ha_is_decimal(const char *text, uint64_t number);
 extern bool ha_has_caught_up(const HaNode *node);
@@ -736,6 +753,7 @@ extern bool ha_lease_save(const HaNode *node, json_t *saved);
 extern void ha_lease_load(HaNode *node, const json_t *saved);
 
 /* race.c */
+extern bool ha_has_final_wal(const HaNode *node, const Member *other);
 extern void ha_ask_peers(HaNode *node, HaRacePurpose purpose, const char *only, const char *because);
 extern void ha_ask_patiently(HaNode *node, HaRacePurpose purpose, const char *only, const char *because);
 extern bool ha_race_was_hasty(const HaNode *node, HaRacePurpose purpose);
@@ -832,6 +850,24 @@ extern HaFacts ha_hang_facts(HaNode *node);
 /* archive.c; see also replay.h */
 #define HA_REPLAYS_ARCHIVE "is replaying the archive, which may have WAL that it lacks"
 extern void ha_archive_look(HaNode *node);
+extern bool ha_archive_take_probe(HaNode *node, const HaPeer *peer);
+
+/* catch_up.c */
+#define HA_CATCHES_UP "is getting the WAL of another standby before the election"
+extern bool ha_catch_up_needs_position(const HaNode *node, const Member *member);
+extern bool ha_is_catching_up(const HaNode *node);
+extern HaFacts ha_catch_up_facts(const HaNode *node, HaFacts facts);
+extern void ha_catch_up(HaNode *node, const HaRule *rule);
+extern void ha_catch_up_look(HaNode *node);
+
+/* dcs_loss.c */
+extern const char *ha_former_members(const HaNode *node);
+extern const Member *ha_former_data_holder(const HaNode *node);
+extern bool ha_has_lost_sync_key(const HaNode *node);
+extern bool ha_awaits_former_member(const HaNode *node, char text[HA_REASON_MAX]);
+extern HaFacts ha_dcs_loss_facts(const HaNode *node);
+extern void ha_dcs_loss_note_view(HaNode *node, const ClusterView *next);
+extern void ha_restore_config(HaNode *node);
 
 /* incomplete.c */
 extern const char *ha_incomplete(const HaNode *node);

@@ -70,6 +70,7 @@ ha_describe_self(HaNode *node, Member *member, char concerns[CONCERNS_MAX])
 		member->concerns_json = concerns;
 	member->commits_wait = ha_commits_wait(node);
 	member->unreachable_json = ha_missed_members(node);
+	member->former_members_json = (char *) ha_former_members(node);
 	if (!node->has_postgres || !ha_is_running(node))
 		return;
 	member->archive = postgres->archive;
@@ -120,6 +121,7 @@ compare_members(const Member *then, const Member *now)
 		strcmp(then->incomplete, now->incomplete) != 0 ||
 		!concerns_have_same_codes(then->concerns_json, now->concerns_json) ||
 		then->commits_wait != now->commits_wait ||
+		(then->former_members_json == NULL) != (now->former_members_json == NULL) ||
 		(then->unreachable_json != now->unreachable_json &&
 		 !json_text_equal(then->unreachable_json ? then->unreachable_json : "[]",
 						  now->unreachable_json ? now->unreachable_json : "[]")) ||

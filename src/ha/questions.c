@@ -187,6 +187,16 @@ ha_request_is_due(const HaNode *node)
 	return !node->settings.is_paused && node->wall_ms >= request->scheduled_at_ms;
 }
 
+/* Has an operator requested a failover, not a switchover, to this member? */
+bool
+ha_is_failover_to_me(const HaNode *node)
+{
+	const FailoverRequest *request = &node->view.failover;
+
+	return request->exists && request->leader[0] == '\0' && ha_request_is_due(node) &&
+		   strcmp(request->candidate, node->settings.name) == 0;
+}
+
 /* Is the text this number, as printf() writes it?  Asked in each step. */
 bool
 ha_is_decimal(const char *text, uint64_t number)

@@ -33,8 +33,8 @@ is_known_peer(const HaNode *node, const char *name)
 }
 
 /* Has the last leader published its final position, and does this member have all of that WAL? */
-static bool
-has_final_wal(const HaNode *node, const Member *other)
+bool
+ha_has_final_wal(const HaNode *node, const Member *other)
 {
 	const ClusterView *view = &node->view;
 
@@ -62,9 +62,11 @@ is_worth_waiting(const HaNode *node, const char *name)
 	if (member->role == ROLE_REPLICA && node->view.failover.exists && ha_request_is_due(node) &&
 		strcmp(node->view.failover.candidate, name) == 0)
 		return true;
+	if (ha_catch_up_needs_position(node, member) || ha_has_lost_sync_key(node))
+		return true;
 	return node->race.purpose != RACE_LEADER ||
 		(member->role == ROLE_REPLICA &&
-		 ((ha_is_candidate(node, member) && !has_final_wal(node, member)) || ha_sync_needs_vote_of(node, name)));
+		 ((ha_is_candidate(node, member) && !ha_has_final_wal(node, member)) || ha_sync_needs_vote_of(node, name)));
 }
 
 /*

@@ -165,6 +165,7 @@ ha_settings_free(HaSettings *settings)
 	free((char *) settings->node_list);
 	free((char *) settings->tags_json);
 	free((char *) settings->initial_config);
+	free((char *) settings->former_members);
 	memset(settings, 0, sizeof(*settings));
 }
 
@@ -193,6 +194,7 @@ ha_settings_copy(HaSettings *to, const HaSettings *from)
 	ok = own_text(&copy.node_list) && ok;
 	ok = own_text(&copy.tags_json) && ok;
 	ok = own_text(&copy.initial_config) && ok;
+	ok = own_text(&copy.former_members) && ok;
 	if (ok)
 		ha_settings_free(to);
 	else
@@ -204,6 +206,7 @@ ha_settings_copy(HaSettings *to, const HaSettings *from)
 		copy.node_list = to->node_list;
 		copy.tags_json = to->tags_json;
 		copy.initial_config = to->initial_config;
+		copy.former_members = to->former_members;
 		/* the lists are out of date, and must not cause a slot to be dropped */
 		copy.use_slots = false;
 	}

@@ -184,6 +184,7 @@ ha_step(HaNode *node, int64_t now_ms, const HaInput *input, HaActions *actions)
 	ha_repair_look(node);
 	ha_incomplete_look(node);
 	ha_archive_look(node);
+	ha_catch_up_look(node);
 	note_patience(node);
 	facts = ha_gather_facts(node);
 	rule = decide(node, facts);
@@ -195,6 +196,7 @@ ha_step(HaNode *node, int64_t now_ms, const HaInput *input, HaActions *actions)
 	ha_heartbeats_act(node);
 	ha_survey_act(node);
 	ha_lead(node);
+	ha_restore_config(node);
 	ha_pause_record(node);
 	ha_site_act(node);
 	ha_prepare_candidate(node);

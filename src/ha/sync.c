@@ -82,16 +82,6 @@ is_own_key(const HaNode *node)
 
 /* --- the race --- */
 
-/* Did an operator ask for a failover (no switchover) to this member? */
-static bool
-is_failover_to_me(const HaNode *node)
-{
-	const FailoverRequest *request = &node->view.failover;
-
-	return request->exists && request->leader[0] == '\0' && ha_request_is_due(node) &&
-		strcmp(request->candidate, node->settings.name) == 0;
-}
-
 /*
  * Does this member have every write that was acknowledged, as far as the key
  * and the answers of the last round tell?
@@ -195,7 +185,7 @@ ha_sync_race_won(HaNode *node, const char *rule)
 	sync->may_lead = true;
 	sync->raced_version = view->sync.version;
 	sync->is_stale = is_own_key(node);
-	sync->is_forced = is_failover_to_me(node) && ha_sync_is_active(node) &&
+	sync->is_forced = ha_is_failover_to_me(node) && ha_sync_is_active(node) &&
 		!key_lets_lead(node, NULL) && !ha_is_primary(node);
 	if (sync->is_forced)
 		ha_log(node, 2, rule, "promoting an asynchronous standby at an operator's request: at "
@@ -223,7 +213,7 @@ ha_sync_facts(HaNode *node)
 			!(sync->may_lead && sync->raced_version == node->view.sync.version))
 			facts |= HA_FACT(SYNC_DENIES);
 	}
-	else if (!is_failover_to_me(node) && !key_lets_lead(node, NULL))
+	else if (!ha_is_failover_to_me(node) && !key_lets_lead(node, NULL))
 		facts |= HA_FACT(SYNC_DENIES);
 	return facts;
 }

@@ -267,6 +267,9 @@ ha_carry_out(HaNode *node, const HaRule *rule)
 		case HA_DO_ASK_PEERS:
 			ask_peers(node, rule);
 			break;
+		case HA_DO_CATCH_UP:
+			ha_catch_up(node, rule);
+			break;
 		case HA_DO_CLAIM_TIMELINE:
 			ha_claim_timeline(node, rule);
 			break;

@@ -110,6 +110,9 @@ ha_say_decision(const HaNode *node, const HaRule *rule, char because[HA_REASON_M
 		case HA_SAYS_SITE:
 			say_site(node, rule, because);
 			break;
+		case HA_SAYS_FORMER_MEMBER:
+			(void) ha_awaits_former_member(node, because);
+			break;
 		case HA_SAYS_SYNC:
 			ha_sync_say_denied(node, because);
 			break;

@@ -63,6 +63,8 @@ typedef struct HostOps
 	uint64_t (*cycles)(void);
 	/* An event for people was remembered; may be NULL. */
 	void (*event)(void *context, const char *rule, const char *reason);
+	/* As data_members_read(); may be NULL. */
+	char *(*read_members)(const char *data_directory, char data_id[CLUSTER_DATA_ID_MAX]);
 } HostOps;
 
 extern bool host_open(Host **host, HaHome home, LeasePage *page, const HostOps *ops,

@@ -10,6 +10,7 @@
 
 #include "base/version.h"
 #include "node/host_internal.h"
+#include "node/member_record.h"
 #include "node/site_role.h"
 
 /* Of a configuration in which nothing is right, not everything is said. */
@@ -43,6 +44,7 @@ texts_to_ha(Host *host, HaSettings *ha)
 	/* what is in force, if the key should be lost later */
 	ha->initial_config =
 		host->dynamic != NULL ? strdup(host->dynamic) : settings_initial_dynamic(host->local);
+	ha->former_members = member_record_recall(host);
 	if (!ok || (settings->tags_json != NULL && ha->tags_json == NULL))
 		host_log(host, 2, "out of memory: changes to slots and tags are not applied", NULL);
 }
@@ -416,16 +418,30 @@ apply_site_role(Host *host, const ClusterView *view)
 	return ok;
 }
 
+/* Returns true if the names that the engine gets have changed. */
+static bool
+apply_former_members(Host *host)
+{
+	const char *before = host->ha_settings.former_members;
+	char *names = member_record_recall(host);
+	bool is_new = strcmp(names != NULL ? names : "", before != NULL ? before : "") != 0;
+
+	free((char *) before);
+	host->ha_settings.former_members = names;
+	return is_new;
+}
+
 /* Adopt what the view changes in the settings.  Returns true when there are new ones. */
 bool
 host_apply_dynamic(Host *host, const ClusterView *view)
 {
 	bool has_new_config = apply_config(host, view);
+	bool has_new_members = apply_former_members(host);
 
 	if (host->local != NULL && update_feedback(host, view) && host->home == HA_HOME_SUPERVISOR &&
 		host->ops.settings != NULL)
 		host->ops.settings(host->ops.context, &host->settings);
-	return apply_site_role(host, view) || has_new_config;
+	return apply_site_role(host, view) || has_new_config || has_new_members;
 }
 
 /* The local configuration in force, borrowed until the next host_configure(); NULL = none yet. */

@@ -5,8 +5,8 @@
  *
  * The leader writes the key.  The other members do so only if it stays outdated,
  * which happens when the leader runs Patroni or an older version.  Every write is a
- * compare-and-swap, so none can undo "patroni_ctl forget".  No HA decision depends
- * on the key.  A member that "patroni_ctl node" has removed leaves it with its member key.
+ * compare-and-swap, so none can undo "patroni_ctl forget".  member_record.c keeps the
+ * names.  A member that "patroni_ctl node" has removed leaves it with its member key.
  *-------------------------------------------------------------------------
  */
 #include "node/roster_keeper.h"

@@ -441,6 +441,7 @@ add_settings(json_t *json, const HaSettings *settings)
 	add_text(json, "ignore_slots", settings->ignore_slots);
 	add_text(json, "node_list", settings->node_list);
 	add_text(json, "tags_json", settings->tags_json);
+	add_text(json, "former_members", settings->former_members);
 	/* what matters of it is that there is one */
 	add_text(json, "initial_config", settings->initial_config == NULL ? NULL : "{}");
 }
@@ -454,6 +455,7 @@ settings_from_json(HaSettings *settings, const json_t *json)
 		.node_list = json_string_value(json_object_get(json, "node_list")),
 		.tags_json = json_string_value(json_object_get(json, "tags_json")),
 		.initial_config = json_string_value(json_object_get(json, "initial_config")),
+		.former_members = json_string_value(json_object_get(json, "former_members")),
 	};
 
 	for (const Setting *row = setting_table; row->name != NULL; row++)

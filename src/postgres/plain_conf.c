@@ -18,6 +18,7 @@
 
 #include "cluster/text.h"
 #include "postgres/backup/archive_backlog.h"
+#include "postgres/marks/data_members.h"
 #include "postgres/own_conf.h"
 #include "postgres/postgres_dir.h"
 
@@ -210,7 +211,8 @@ plain_conf_restore(const Settings *settings, Error *error)
 {
 	static const char *const leftovers[] = {
 		"postgresql.conf.backup", "postgresql.base.conf.backup", "pg_hba.conf.backup",
-		"pg_ident.conf.backup",	  "patroni.dynamic.json",		 ARCHIVE_STATE_FILE
+		"pg_ident.conf.backup",	  "patroni.dynamic.json",		 ARCHIVE_STATE_FILE,
+		DATA_MEMBERS_FILE
 	};
 	const char *directory = config_directory(settings);
 	char path[PATH_MAX];

@@ -137,6 +137,17 @@ is_outranked(const RestFacts *facts)
 	                       settings->maximum_lag_on_failover, settings->check_timeline);
 }
 
+/* The vote of such a standby counts in a quorum, and after a loss of the DCS (ha/dcs_loss.c). */
+static bool
+is_position_needed(const RestFacts *facts)
+{
+	const Settings *settings = facts->status->settings;
+
+	return settings->synchronous_mode == SYNC_MODE_QUORUM ||
+		   (settings->synchronous_mode != SYNC_MODE_OFF && !facts->view->sync.exists &&
+			facts->view->system_identifier[0] == '\0');
+}
+
 static MemberRole
 shown_role(const RestFacts *facts)
 {
@@ -178,9 +189,7 @@ rest_facts(RestFacts *facts, const RestStatus *status, int64_t now_ms, int64_t w
 	outranked = is_outranked(facts);
 	facts->can_lead = status->can_lead && !outranked;
 	facts->is_promised = status->is_promised && !outranked;
-	/* its vote counts in a quorum, whoever leads */
-	facts->hides_wal = outranked &&
-		(status->settings == NULL || status->settings->synchronous_mode != SYNC_MODE_QUORUM);
+	facts->hides_wal = outranked && !is_position_needed(facts);
 	facts->role = shown_role(facts);
 	facts->state = status->state == MEMBER_RUNNING && !facts->is_running ? MEMBER_STATE_UNKNOWN
 	                                                                     : status->state;

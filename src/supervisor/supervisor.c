@@ -30,6 +30,7 @@
 #include "config/config_internal.h"
 #include "node/look.h"
 #include "postgres/describe.h"
+#include "postgres/marks/data_members.h"
 #include "postgres/marks/node_id.h"
 #include "postgres/own_conf.h"
 #include "daemon/log.h"
@@ -605,6 +606,7 @@ turn(Supervisor *supervisor)
 	supervisor_end_turn(&supervisor->end, supervisor->stop != STOP_NOT);
 	(void) act_keep_watchdog(supervisor);
 	files_turn(supervisor);
+	cache_members(supervisor);
 	takeovers_look(&supervisor->takeovers, host_view(supervisor->host), clock_now_ms(),
 				   clock_wall_ms());
 	citus_watch_turn(supervisor);
@@ -733,6 +735,7 @@ make_parts(Supervisor *supervisor, Error *error)
 		.act = act_carry_out,
 		.log = host_log,
 		.settings = settings_changed,
+		.read_members = data_members_read,
 		.cycles = cycles_are_steady() ? cycles_now : NULL,
 	};
 	PostmasterOps postmaster_ops = {

@@ -49,6 +49,7 @@
 #include "base/version.h"
 #include "node/snapshot.h"
 #include "worker/delegate.h"
+#include "postgres/marks/data_members.h"
 #include "postgres/postgres_dir.h"
 #include "backend/compat.h"
 #include "worker/fenced_writers.h"
@@ -631,6 +632,7 @@ worker_create(LeasePage *page)
 		.log = act_log_record,
 		.event = act_event_record,
 		.settings = settings_changed,
+		.read_members = data_members_read,
 		.cycles = cycles_are_steady() ? cycles_now : NULL,
 	};
 	Error		error;

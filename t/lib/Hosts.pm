@@ -128,6 +128,17 @@ sub power_off
 	return;
 }
 
+# Power a host off, and boot its disk as host $to.
+sub change_address
+{
+	my ($self, $from, $to) = @_;
+	my ($old, $new) = map { $self->path($_, '') =~ s{/root$}{}r } $from, $to;
+
+	$self->power_off($from);
+	rename $old, $new or croak "could not rename $old: $!";
+	return $self->boot($to);
+}
+
 # Power a host off for good.  The next one with its address is new.
 sub discard
 {

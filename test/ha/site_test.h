@@ -318,6 +318,8 @@ site_first(void)
 {
 	start_empty(HA_HOME_SUPERVISOR);
 	configure_site();
+	set_key("members/node2", NULL);
+	set_key("members/node3", NULL);
 	tell_all();
 	assert_null(last_key(HA_CREATE_KEY, "initialize"));
 }

@@ -124,6 +124,8 @@ start_empty(HaHome home)
 	set_key("initialize", NULL);
 	set_key("config", NULL);
 	set_member("node1", "");
+	set_member("node2", ",\"role\":\"uninitialized\"");
+	set_member("node3", ",\"role\":\"uninitialized\"");
 	postgres.data = HA_DATA_EMPTY;
 	postgres.server = HA_SERVER_STOPPED;
 }

@@ -807,6 +807,68 @@ claim_bootstrap(void)
 	assert_int_equal(count(HA_START_TASK), 0);
 }
 
+static void
+data_elsewhere(void)
+{
+	/* a standby of an older release, and a stopped member of this one */
+	static const char *const holders[] = { "", ",\"state\":\"stopped\",\"former_members\":[]" };
+
+	for (int i = 0; i < 2; i++)
+	{
+		start_empty(HA_HOME_SUPERVISOR);
+		set_member("node2", holders[i]);
+		tell_all();
+		expect_rule("data-elsewhere");
+		assert_int_equal(count(HA_CREATE_KEY), 0);
+	}
+}
+
+static void
+member_with_data_ends_a_bootstrap(void **state)
+{
+	(void) state;
+	initdb();
+	set_member("node2", ",\"former_members\":[]");
+	tell_view();
+	be_stopped(HA_CONTROL_SHUTDOWNED);
+	tell_postgres();
+	end_task(HA_TASK_OK, 0, 0);
+	expect_task(HA_TASK_MOVE_DATA_ASIDE);
+}
+
+static void
+lose_config(HaControlState control_state, bool is_paused, bool has_outage)
+{
+	create(HA_HOME_SUPERVISOR);
+	be_stopped(control_state);
+	settings.is_paused = is_paused;
+	tell_all();
+	tell_reachable(!has_outage);
+	set_key("initialize", NULL);
+	set_key("config", NULL);
+	tell_view();
+	tell_reachable(true);
+}
+
+static void
+only_a_lost_pause_is_written_back(void **state)
+{
+	(void) state;
+	lose_config(HA_CONTROL_SHUTDOWNED, true, true);
+	assert_non_null(last_key(HA_CREATE_KEY, "config"));
+
+	lose_config(HA_CONTROL_SHUTDOWNED_IN_RECOVERY, true, true);
+	assert_null(last_key(HA_CREATE_KEY, "config"));
+	tick(settings.ttl_ms);
+	assert_non_null(last_key(HA_CREATE_KEY, "config"));
+
+	lose_config(HA_CONTROL_SHUTDOWNED, false, true);
+	assert_null(last_key(HA_CREATE_KEY, "config"));
+	lose_config(HA_CONTROL_SHUTDOWNED, true, false);
+	tick(settings.ttl_ms);
+	assert_null(last_key(HA_CREATE_KEY, "config"));
+}
+
 /* Of two nodes with one name only that makes a cluster whose key the store has. */
 static void
 name_first(void)
@@ -2251,6 +2313,7 @@ static const RuleCase cases[] = {
 	{ "task-pause", task_pause },
 	{ "initdb", initdb },
 	{ "clone", clone_leader },
+	{ "data-elsewhere", data_elsewhere },
 	{ "name-first", name_first },
 	{ "claim-bootstrap", claim_bootstrap },
 	{ "wait-for-data-holder", wait_for_data_holder },
@@ -2324,6 +2387,8 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
+		TEST(member_with_data_ends_a_bootstrap),
+		TEST(only_a_lost_pause_is_written_back),
 		TEST(every_rule_decides),
 		TEST(failed_restore_is_not_repeated),
 		TEST(interrupted_bootstrap_is_completed),

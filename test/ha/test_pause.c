@@ -199,6 +199,7 @@ pause_rules(void **state)
 	pause_cluster(true);
 	set_key("leader", NULL);
 	request_failover("{\"member\":\"node1\"}");
+	answers((Answer){ 0 });
 	expect_rule("named");
 	set_key("leader", "node1");
 	reply_to(last(HA_ACQUIRE), HA_OUTCOME_DONE, false, now, revision);

@@ -96,7 +96,7 @@ named(void)
 	postgres.received_lsn = postgres.replayed_lsn = 16; /* lagging does not matter */
 	tell_postgres();
 	set_key("leader", NULL);
-	request_failover("{\"member\":\"node1\"}");
+	request_failover("{\"member\":\"node1\",\"discard_wal\":true}");
 	last(HA_ACQUIRE);
 	assert_int_equal(count(HA_ASK_PEER), 0);
 }
@@ -132,6 +132,9 @@ not_synchronous(void)
 {
 	/* quorum: node1 is a voter, but the other voter has more */
 	start_named_quorum();
+	answer_from("node2", (Answer){ .is_silent = true });
+	answer_from("node3", (Answer){ .position = END_OF_WAL + 1, .nofailover = true });
+	tick(settings.retry_timeout_ms); /* and does not send it */
 	answer_from("node2", (Answer){ .is_silent = true });
 	answer_from("node3", (Answer){ .position = END_OF_WAL + 1, .nofailover = true });
 	expect_rule("not-synchronous");
@@ -278,6 +281,7 @@ archive_is_awaited_to_its_end_or_for_ttl(void **state)
 	archive_first();
 	postgres.archive_replay = HA_ARCHIVE_REPLAYED;
 	tell_postgres();
+	answers((Answer){ 0 });
 	expect_rule("named");
 	set_key("leader", "node1");
 	tell_view();
@@ -287,6 +291,7 @@ archive_is_awaited_to_its_end_or_for_ttl(void **state)
 	tick(settings.ttl_ms - 1);
 	expect_rule("archive-first");
 	tick(1);
+	answers((Answer){ 0 });
 	expect_rule("named");
 }
 
@@ -305,6 +310,147 @@ archive_is_read_only_if_wal_may_be_missing(void **state)
 	assert_false(ha_reads_archive(node));
 	request_failover("{\"member\":\"node1\"}");
 	expect_rule("archive-first");
+}
+
+static void
+end_stream(Answer of_leader)
+{
+	start_follower(HA_HOME_WORKER);
+	postgres.archive_replay = HA_ARCHIVE_UNREAD;
+	postgres.is_streaming = false;
+	tell_postgres();
+	answer_from("node2", of_leader);
+	set_key("leader", NULL);
+}
+
+static void
+stream_that_ended_first_is_not_current(void **state)
+{
+	(void) state;
+	end_stream((Answer){ .is_primary = true });
+	assert_false(ha_reads_archive(node));
+	tell_view();
+	expect_rule("archive-first");
+
+	/* it ended with the leader: the archive is read meanwhile, but not awaited */
+	end_stream((Answer){ .is_silent = true });
+	assert_true(ha_reads_archive(node));
+	tell_view();
+	expect_rule("ask");
+	assert_false(ha_reads_archive(node));
+
+	/* unless it turns out to have more */
+	end_stream((Answer){ .is_silent = true });
+	postgres.replayed_lsn++;
+	tell_postgres();
+	tell_view();
+	expect_rule("archive-first");
+}
+
+static const Answer tagged_and_ahead = { .position = END_OF_WAL + 2, .nofailover = true };
+
+static void
+receive_more(void)
+{
+	postgres.received_lsn++;
+	tell_postgres();
+}
+
+static void
+catch_up(void)
+{
+	start_race();
+	answers(tagged_and_ahead);
+	assert_string_equal(last(HA_FOLLOW)->member, "node2");
+	receive_more();
+	assert_int_equal(count(HA_FOLLOW), 1);
+	assert_int_equal(count(HA_ACQUIRE), 0);
+}
+
+static void
+catching_up_ends_with_the_wal_or_a_timeout(void **state)
+{
+	(void) state;
+	catch_up();
+	receive_more();
+	expect_rule("race-for-lease");
+
+	catch_up();
+	tick(settings.retry_timeout_ms - 1);
+	expect_rule("catch-up");
+	tick(1);
+	answers(tagged_and_ahead);
+	expect_rule("race-for-lease");
+
+	/* without more WAL there, the election has its one round */
+	start_race();
+	answers((Answer){ .nofailover = true });
+	expect_rule("race-for-lease");
+	assert_int_equal(count(HA_ASK_PEER), 2);
+	assert_int_equal(count(HA_FOLLOW), 0);
+}
+
+static void
+manual_failover_catches_up_unless_told_not_to(void **state)
+{
+	(void) state;
+	start_follower(HA_HOME_WORKER);
+	set_key("leader", NULL);
+	request_failover("{\"member\":\"node1\"}");
+	answers((Answer){ .position = END_OF_WAL + 1 });
+	expect_rule("catch-up");
+	assert_int_equal(count(HA_ACQUIRE), 0);
+	request_failover("{\"member\":\"node1\",\"discard_wal\":true}");
+	expect_rule("named");
+
+	/* a leader that has handed over leaves nothing to ask */
+	start_follower(HA_HOME_WORKER);
+	set_key("leader", NULL);
+	set_key("status", "{\"optime\":83886080,\"final\":true}");
+	request_failover("{\"member\":\"node1\"}");
+	expect_rule("named");
+	assert_int_equal(count(HA_ASK_PEER), 0);
+}
+
+static void
+lose_dcs(SyncPlanMode mode, const char *of_node2)
+{
+	create(HA_HOME_WORKER);
+	be_standby();
+	settings.former_members = "[\"node1\",\"node2\"]";
+	set_key("initialize", NULL);
+	set_member("node2", of_node2);
+	be_synchronous(mode, NULL);
+}
+
+static void
+dcs_lost(void)
+{
+	lose_dcs(SYNC_PLAN_QUORUM, ",\"former_members\":[\"node2\",\"node4\"]");
+	answers((Answer){ 0 });
+	assert_non_null(strstr(ha_decision(node)->because, "member \"node4\" is down"));
+	assert_int_equal(count(HA_ACQUIRE), 0);
+}
+
+static void
+lost_dcs_needs_all_members_or_an_operator(void **state)
+{
+	(void) state;
+	dcs_lost();
+	request_failover("{\"member\":\"node1\"}");
+	expect_rule("named");
+
+	lose_dcs(SYNC_PLAN_ON, "");
+	answers((Answer){ 0 });
+	expect_rule("race-for-lease");
+
+	lose_dcs(SYNC_PLAN_ON, ",\"former_members\":[]");
+	answers((Answer){ 0 });
+	expect_rule("dcs-lost");
+
+	lose_dcs(SYNC_PLAN_OFF, ",\"former_members\":[\"node4\"]");
+	answers((Answer){ 0 });
+	expect_rule("race-for-lease");
 }
 
 static void
@@ -534,6 +680,7 @@ paused_leader_is_replaced_on_request_only(void **state)
 	request_failover("{\"member\":\"node3\"}");
 	expect_rule("paused-leader-unconfirmed");
 	request_failover("{\"member\":\"node1\"}");
+	answers((Answer){ 0 });
 	expect_rule("named");
 	/* or when it has confirmed the resume */
 	paused_leader_unconfirmed();
@@ -657,6 +804,7 @@ promised(void)
 	tick(31499);
 	assert_int_equal(count(HA_ACQUIRE), 0);
 	tick(1);
+	answers((Answer){ 0 });
 	expect_rule("named");
 	set_key("failover", NULL);
 	create(HA_HOME_WORKER);
@@ -831,6 +979,8 @@ races(void **state)
 		answer_from("node2", table[i].answer);
 		assert_int_equal(count(HA_ACQUIRE), 0); /* node3 has not answered */
 		answer_from("node3", (Answer){ .position = 16 });
+		if (count(HA_FOLLOW) > 0)
+			receive_more();
 		if ((count(HA_ACQUIRE) == 1) != table[i].wins)
 			fail_msg("%s: the rule is \"%s\"", table[i].what, ha_decision(node)->rule);
 	}
@@ -1130,6 +1280,8 @@ nobody_waits_for_who_gives_way(void **state)
 	set_member("node2", ",\"gives_way\":true");
 	tell_view();
 	answers((Answer){ .position = END_OF_WAL + 1 });
+	expect_rule("catch-up");
+	receive_more();
 	expect_rule("race-for-lease");
 	/* what it says it has is not waited for either, but who is better placed besides is */
 	start_race();
@@ -1264,6 +1416,7 @@ static const RuleCase cases[] = {
 	{ "promotion-denied", promotion_denied },
 	{ "paused-leader-unconfirmed", paused_leader_unconfirmed },
 	{ "archive-first", archive_first },
+	{ "catch-up", catch_up },
 	{ "named", named },
 	{ "named-asking", named_asking },
 	{ "named-ask", named_ask },
@@ -1277,6 +1430,7 @@ static const RuleCase cases[] = {
 	{ "ask", ask },
 	{ "primary-alive", primary_alive },
 	{ "candidate-first", candidate_first },
+	{ "dcs-lost", dcs_lost },
 	{ "missed-writes", missed_writes },
 	{ "race-for-lease", race_for_lease },
 	{ "better-placed", better_placed },
@@ -1409,6 +1563,10 @@ main(void)
 		TEST(wal_beyond_the_fork_is_outdated),
 		TEST(archive_is_awaited_to_its_end_or_for_ttl),
 		TEST(archive_is_read_only_if_wal_may_be_missing),
+		TEST(stream_that_ended_first_is_not_current),
+		TEST(catching_up_ends_with_the_wal_or_a_timeout),
+		TEST(manual_failover_catches_up_unless_told_not_to),
+		TEST(lost_dcs_needs_all_members_or_an_operator),
 		TEST(repository_that_returns_is_read),
 		TEST(new_timeline_is_above_the_archived_ones),
 	};

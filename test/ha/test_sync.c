@@ -266,6 +266,7 @@ failover_to_an_asynchronous_member_is_warned_of(void **state)
 	set_key("status", "{\"optime\":83886180}"); /* END_OF_WAL + 100 */
 	set_key("leader", NULL);
 	request_failover("{\"member\":\"node1\"}");
+	answers((Answer){ 0 });
 	expect_rule("named");
 	last(HA_ACQUIRE);
 	for (int i = 0; i < n_seen; i++)
@@ -309,7 +310,7 @@ outdated_leader_leaves_the_sync_key_alone(void **state)
 
 /* A member that nobody may vote for is nobody to wait for. */
 static void
-asynchronous_members_are_not_waited_for(void **state)
+asynchronous_members_only_supply_wal(void **state)
 {
 	(void) state;
 	start_follower(HA_HOME_WORKER);
@@ -318,6 +319,9 @@ asynchronous_members_are_not_waited_for(void **state)
 	tell_view();
 	answer_from("node2", (Answer){ .is_silent = true });
 	answer_from("node3", (Answer){ .position = END_OF_WAL + 1000 });
+	expect_rule("catch-up");
+	postgres.received_lsn += 1000;
+	tell_postgres();
 	expect_rule("race-for-lease");
 }
 
@@ -416,7 +420,7 @@ main(void)
 		TEST(who_may_not_lead_says_so_once),
 		TEST(failover_to_an_asynchronous_member_is_warned_of),
 		TEST(outdated_leader_leaves_the_sync_key_alone),
-		TEST(asynchronous_members_are_not_waited_for),
+		TEST(asynchronous_members_only_supply_wal),
 		TEST(only_the_meant_directory_counts),
 		TEST(replaced_standby_catches_up_first),
 	};

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * check_successor.c
- *      No failover loses writes that it could have kept (S4, S5), no query delays
+ *      No failover loses writes that it could have kept (S4, S5, S15), no query delays
  *      a promotion (L8), a primary without a DCS majority steps down (L7), and a
  *      killed postmaster costs no standby a rewind (L11).
  *
@@ -29,6 +29,7 @@ typedef struct Observed
 	int64_t slow_rest_us;	/* its REST API last was slow, frozen or down */
 	SimPosition at_vacancy; /* its WAL when the leader key went */
 	uint32_t rivals;		/* who could have led instead when it got the key, a bit each */
+	uint32_t sources;		/* whose WAL it could have streamed then, a bit each */
 } Observed;
 
 static Observed members[SIM_NODES_MAX];
@@ -126,13 +127,34 @@ check_successor_vacancy(void)
 			members[n].at_vacancy = sim.node[n].data.end;
 }
 
+/* Could the winner get a response from this member at once, ever since the leader key went? */
+static bool
+has_responded(int winner, int n)
+{
+	return members[n].slow_rest_us < vacancy_us[sim.site] &&
+		   sim_link_is_calm(winner, n, vacancy_us[sim.site]);
+}
+
+/* Is that an undisturbed standby, candidate or not, whose WAL continues that of the winner? */
+static bool
+could_stream_from(int winner, int n, int64_t since_us)
+{
+	const SimNode *node = &sim.node[winner];
+
+	return sim.node[n].is_member && !sim.node[n].is_namesake && sim_is_local(n) &&
+		   members[n].no_standby_us < since_us && members[winner].no_standby_us < since_us &&
+		   has_responded(winner, n) && sim_link_is_calm(n, SIM_STORE, since_us) &&
+		   members[n].at_vacancy.branch == node->data.end.branch &&
+		   !sim_needs_removed_wal(winner, n) && !sim_is_standby_cluster();
+}
+
 /* This member has acquired the leader key: remember whom it could have asked. */
 void
 check_successor_elected(int winner)
 {
 	int64_t since_us = vacancy_us[sim.site] - check.loop_wait_us - SETTLED_US;
 
-	members[winner].rivals = 0;
+	members[winner].rivals = members[winner].sources = 0;
 	if (winner == released_by[sim.site])
 		released_by[sim.site] = -1;
 	if (!sim_link_is_calm(winner, SIM_STORE, since_us) ||
@@ -144,14 +166,9 @@ check_successor_elected(int winner)
 			sim_link_is_calm(n, SIM_STORE, since_us) && check_is_eligible(n) &&
 			sim_timeline_of(members[n].at_vacancy) >= sim_timeline_of(sim.node[winner].data.end))
 			members[winner].rivals |= UINT32_C(1) << n;
-}
-
-/* Could the winner get a response from this member at once, ever since the leader key went? */
-static bool
-has_responded(int winner, int n)
-{
-	return members[n].slow_rest_us < vacancy_us[sim.site] &&
-		   sim_link_is_calm(winner, n, vacancy_us[sim.site]);
+	for (int n = 0; n < sim.n_nodes; n++)
+		if (could_stream_from(winner, n, since_us))
+			members[winner].sources |= UINT32_C(1) << n;
 }
 
 /*
@@ -169,6 +186,24 @@ check_no_rewind(int winner, int releaser, SimPosition from)
 			!sim_wal_contains(from, sim_stream_final_end(n)))
 			sim_fail("L11 %s was promoted with less WAL than %s, which needs a rewind",
 					 check_name(winner), check_name(n));
+}
+
+/* S15: whoever has chosen the winner, it has the acknowledged writes of those standbys. */
+static void
+check_has_caught_up(int winner, SimPosition from)
+{
+	for (int i = 0; i < sim.n_writes; i++)
+	{
+		const SimWrite *write = &sim.write[i];
+
+		if (write->acked_us < 0 || write->is_lost || sim_wal_contains(from, write->commit))
+			continue;
+		for (int n = 0; n < sim.n_nodes; n++)
+			if ((members[winner].sources >> n & 1) != 0 &&
+				sim_wal_contains(members[n].at_vacancy, write->commit))
+				sim_fail("S15 %s was promoted without write %d, which it could have got from %s",
+						 check_name(winner), i, check_name(n));
+	}
 }
 
 /*
@@ -203,4 +238,6 @@ check_successor(int winner, SimPosition from)
 		if (write->node == releaser)
 			sim_except(SIM_EXCEPT_SUCCESSOR_LOST);
 	}
+	if (sim.profile.loses_dcs)
+		check_has_caught_up(winner, from);
 }

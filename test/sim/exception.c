@@ -164,6 +164,7 @@ static const struct
 	{ "deposed", SIM_EXCEPT_CUT_OFF_COMMIT, 500 },
 	{ "differential", SIM_EXCEPT_FENCED_STALLED, 800 },
 	{ "differential", SIM_EXCEPT_LEADERLESS_VOTERS, 200 },
+	{ "emptied", SIM_EXCEPT_OPERATOR_PROMOTED, 400 },
 	{ "failsafe", SIM_EXCEPT_FENCED_PROMISE, 50 },
 	{ "failsafe", SIM_EXCEPT_LEADERLESS_FAILSAFE, 20 },
 	{ "damage", SIM_EXCEPT_OPERATOR_PROMOTED, 800 },

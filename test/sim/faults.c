@@ -816,6 +816,8 @@ sim_faults_start(void)
 		sim_sites_plan_faults();
 	if (sim.profile.is_differential)
 		sim_differential_plan();
+	if (sim.profile.loses_dcs)
+		sim_emptied_plan();
 	if (sim.profile.has_namesake)
 		sim_later(sim_between(0, sim.profile.duration_us / 2), namesake_is_due, -1, 0, NULL);
 	for (int i = 0; i < sim.profile.n_faults; i++)

@@ -416,6 +416,8 @@ supervisor_turn(SimHome *supervisor)
 	}
 	supervisor_end_turn(&supervisor->outside, false);
 	files_turn(supervisor);
+	if (sim.profile.loses_dcs)
+		sim_keep_members(supervisor->node, supervisor->host);
 	arm(supervisor);
 }
 
@@ -427,6 +429,7 @@ supervisor_open(SimHome *supervisor)
 		.context = supervisor,
 		.act = sim_act,
 		.log = home_log,
+		.read_members = sim_read_members,
 	};
 	Error		error;
 

@@ -220,6 +220,7 @@ worker_open(SimHome *worker)
 		.act = sim_act,
 		.defer = act_defer,
 		.log = home_log,
+		.read_members = sim_read_members,
 	};
 	Error		error;
 

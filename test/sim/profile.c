@@ -188,10 +188,11 @@ static const Kind kinds[] = {
 	site_operator_faults}, {10, 5, 4, 3, 2, 1, 4}},
 	{ "differential", { quiet_faults }, { 1 } },
 	{ "replaced", { site_faults }, { 1 } },
+	{ "emptied", { quiet_faults }, { 1 } },
 };
 
 #define N_KINDS ((int) (sizeof(kinds) / sizeof(kinds[0])))
-#define N_KINDS_NAMED 13 /* the last ones */
+#define N_KINDS_NAMED 14 /* the last ones */
 
 static const Kind *kind = &kinds[0];
 
@@ -429,5 +430,7 @@ sim_profile_draw(const char *name, int n_nodes)
 		sim_damage_draw();
 	if (is_named("differential"))
 		sim_differential_draw();
+	if (is_named("emptied"))
+		sim_emptied_draw();
 	return true;
 }

@@ -214,6 +214,7 @@ typedef struct SimData
 	bool		is_broken;		/* server does not start from it, or it cannot be read */
 	bool		is_damaged_copy;	/* is_broken since its base backup; only a new one helps */
 	SimContent content;
+	char members[256]; /* DATA_MEMBERS_FILE */
 } SimData;
 
 /* What runs. */
@@ -524,6 +525,7 @@ typedef struct SimProfile
 	bool		has_source;		/* it begins as a standby cluster */
 	bool		is_multisite;	/* two clusters and a witness: sites.h */
 	bool is_differential;		/* faults last until peace: differential.c */
+	bool loses_dcs;				/* emptied.c */
 	bool has_damage;			/* damage.c; the next three are a bit for each node */
 	uint32_t has_room;			/* for a base backup beside the old data */
 	uint32_t delayed;
@@ -712,6 +714,12 @@ extern bool sim_voters_are_lost(void);			/* too many of them are gone for good *
 extern void sim_differential_draw(void);
 extern void sim_differential_plan(void);
 extern bool sim_run_all_settings(uint64_t seed, const char *profile, int n_nodes, bool is_traced);
+
+/* emptied.c */
+extern void sim_emptied_draw(void);
+extern void sim_emptied_plan(void);
+extern void sim_keep_members(int node, Host *host);
+extern char *sim_read_members(const char *data_directory, char data_id[CLUSTER_DATA_ID_MAX]);
 
 /* lost_replies.c */
 extern void sim_lost_replies_reset(void);

@@ -38,6 +38,8 @@
 	{"initdb", F(DATA_EMPTY) | F(BOOTSTRAPPING), 0, HA_DO_INITDB, \
 	"this member bootstraps the cluster"}
 #define BOOTSTRAP_WHEN_UNCLAIMED \
+	{"data-elsewhere", F(DATA_EMPTY) | F(LEASE_FREE) | F(DATA_ELSEWHERE), 0, HA_DO_WAIT, \
+	"not initializing: the DCS has no cluster, but another member has data; to create an empty cluster, stop that member"}, \
 	{"name-first", F(DATA_EMPTY) | F(LEASE_FREE) | F(MAY_BOOTSTRAP), F(INITIALIZED) | F(INITIALIZE_TAKEN) | F(NO_FAILOVER) | F(NAME_MINE), HA_DO_WAIT, \
 	"checking that the member name is unique: the cluster is not initialized"}, \
 	{"claim-bootstrap", F(DATA_EMPTY) | F(LEASE_FREE) | F(MAY_BOOTSTRAP), F(INITIALIZED) | F(INITIALIZE_TAKEN) | F(NO_FAILOVER), HA_DO_CLAIM_INITIALIZE, \
@@ -138,6 +140,23 @@ notice_other_cluster(HaNode *node)
 	node->claim.is_superseded = true;
 }
 
+/* The same if a member with the data of an earlier cluster has appeared; see dcs_loss.c. */
+static void
+notice_former_cluster(HaNode *node)
+{
+	const Member *holder = ha_former_data_holder(node);
+
+	if (holder == NULL || !ha_is_bootstrapping(node) || ha_is_bootstrap_void(node) ||
+		node->task != HA_TASK_NONE || node->postgres.data != HA_DATA_PRESENT ||
+		ha_is_pending(node, FOR_INITIALIZE))
+		return;
+	ha_log(node, 2, "claim-lost",
+		   "giving up the bootstrap: member \"%s\" has the data of an earlier cluster",
+		   holder->name);
+	node->bootstrap = HA_BOOTSTRAP_VOID_RUNNING;
+	node->claim.is_superseded = true;
+}
+
 /*
  * Is the note of an unfinished bootstrap outdated?  The cluster may be in use although the note
  * could not be removed, or because an older version took the bootstrap for complete.
@@ -179,6 +198,8 @@ ha_bootstrap_look(HaNode *node)
 	expire_claim(node);
 	if (is_initialized)
 		notice_other_cluster(node);
+	else
+		notice_former_cluster(node);
 	if (!must_unclaim(node))
 		return;
 	if (is_initialized && !ha_is_pending(node, FOR_INITIALIZE))
@@ -198,7 +219,8 @@ ha_bootstrap_replied(HaNode *node, const HaReply *reply)
 	else if (node->bootstrap == HA_BOOTSTRAP_NONE && outcome == HA_OUTCOME_DONE &&
 			 !node->claim.is_deleting && node->postgres.data == HA_DATA_EMPTY &&
 			 node->view.system_identifier[0] == '\0')
-		node->bootstrap = HA_BOOTSTRAP_RUNNING;
+		node->bootstrap =
+			ha_former_data_holder(node) == NULL ? HA_BOOTSTRAP_RUNNING : HA_BOOTSTRAP_FAILED;
 }
 
 /* A task has ended.  One that is impossible would fail again, so the bootstrap is void. */

@@ -574,6 +574,8 @@ ha_waiting_for(const HaNode *node, char text[CLUSTER_PROGRESS_MAX])
 		return "";
 	if (ha_awaits_archive(node))
 		return HA_REPLAYS_ARCHIVE;
+	if (ha_is_catching_up(node))
+		return HA_CATCHES_UP;
 	if (ha_needs_reinit(node))
 	{
 		snprintf(text, CLUSTER_PROGRESS_MAX, "%s, but %s; run patroni_ctl reinit",

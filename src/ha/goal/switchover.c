@@ -659,7 +659,7 @@ ha_must_replay(const HaNode *node)
 {
 	if (!ha_is_running(node) || !node->postgres.is_in_recovery)
 		return false;
-	if (node->promotion.is_running || ha_awaits_archive(node))
+	if (node->promotion.is_running || ha_awaits_archive(node) || ha_is_catching_up(node))
 		return true;
 	return may_win_request(node) &&
 		   strcmp(node->view.failover.candidate, node->settings.name) == 0 &&

@@ -36,6 +36,7 @@
 #include "postgres/backup/archive_backlog.h"
 #include "postgres/tablespace/data_gaps.h"
 #include "postgres/replace/kept_data.h"
+#include "postgres/marks/data_members.h"
 #include "postgres/own_conf.h"
 #include "postgres/postgres_dir.h"
 #include "postgres/data_files.h"
@@ -80,6 +81,7 @@ static const char *const data_names[] = {
 	"*.patroni-new",
 	ARCHIVE_STATE_FILE,
 	DATA_GAPS_MARK,
+	DATA_MEMBERS_FILE,
 	TABLESPACE_USE_FILE,
 	NULL,
 };

@@ -1,0 +1,182 @@
+/*-------------------------------------------------------------------------
+ *
+ * dcs_loss.c
+ *      Keeps a DCS that has lost its keys from being taken for a new cluster.
+ *
+ * Only a primary writes the key "initialize".  While it is missing, each member with data
+ * publishes the names that it remembers (node/member_record.c) as "former_members".
+ *
+ * Invariants:
+ *  (1) No member creates a new cluster while another one shows that it has data.
+ *  (2) Without the key "sync", any former member may be the only one that has some acknowledged
+ *      commits.  In synchronous mode a standby is therefore elected only when all of them have
+ *      reported that they have no more WAL.  An operator's failover overrides this.
+ *  (3) The winner writes its configuration back, because it is the most likely to have the latest.
+ *      A pause prevents the election, so only then does a member write it without the lock.
+ *  (4) A cluster that is removed on purpose stays removed: what (1) and (2) rely on expires with
+ *      the member keys, and a configuration that was seen being deleted is not written back.
+ *-------------------------------------------------------------------------
+ */
+#include <stdio.h>
+#include <string.h>
+
+#include "ha/internal.h"
+
+#define NO_RECORD "[]"
+
+static bool
+has_unknown_data(const HaNode *node)
+{
+	return node->view.is_loaded && node->view.system_identifier[0] == '\0' && node->has_postgres &&
+		   node->postgres.data == HA_DATA_PRESENT && node->bootstrap == HA_BOOTSTRAP_NONE;
+}
+
+/* The JSON array that this member publishes, borrowed from the node; NULL if there is none. */
+const char *
+ha_former_members(const HaNode *node)
+{
+	if (!has_unknown_data(node) || node->settings.is_standby_cluster)
+		return NULL;
+	return node->settings.former_members != NULL ? node->settings.former_members : NO_RECORD;
+}
+
+/*
+ * Invariant (1): another member that has the data of a cluster that the DCS does not know, or
+ * NULL.  The result points into the view.  Patroni and older releases show it only by running a
+ * standby, which does not end a bootstrap because a competing restore looks the same.
+ */
+const Member *
+ha_former_data_holder(const HaNode *node)
+{
+	if (node->view.system_identifier[0] != '\0' || node->settings.is_standby_cluster)
+		return NULL;
+	for (int i = 0; i < node->view.n_members; i++)
+	{
+		const Member *member = &node->view.members[i];
+		bool is_standby = member->role == ROLE_REPLICA && member->state == MEMBER_RUNNING;
+
+		if (strcmp(member->name, node->settings.name) != 0 &&
+			(member->former_members_json != NULL || (is_standby && !ha_is_bootstrapping(node))))
+			return member;
+	}
+	return NULL;
+}
+
+/* Why that former member may have had commits that this one lacks; NULL if it has not. */
+static const char *
+doubt_about(const HaNode *node, const char *name)
+{
+	const Member *member = cluster_find_member(&node->view, name);
+	const HaPeer *peer = ha_race_answer(node, name);
+	const char *record = member != NULL ? member->former_members_json : NULL;
+
+	if (record != NULL && strcmp(record, NO_RECORD) == 0)
+		return "has another data directory";
+	if (strcmp(name, node->settings.name) == 0)
+		return NULL;
+	if (member == NULL)
+		return "is down";
+	if (member->role == ROLE_UNINITIALIZED)
+		return "has no data";
+	if (peer == NULL || !peer->is_reachable || !peer->is_in_recovery || peer->position == 0)
+		return "has reported no position";
+	return ha_race_is_ahead(node, peer) ? "has WAL that this one lacks" : NULL;
+}
+
+/* If one of the names in "list", which may be NULL, is in doubt, describe that and return true. */
+static bool
+has_doubt(const HaNode *node, const char *list, char text[HA_REASON_MAX])
+{
+	json_t *names = list != NULL ? json_loads(list, 0, NULL) : NULL;
+	const char *doubt = list != NULL && names == NULL ? "is out of memory" : NULL;
+	const char *name = node->settings.name;
+
+	for (size_t i = 0; i < json_array_size(names) && doubt == NULL; i++)
+		if ((name = json_string_value(json_array_get(names, i))) != NULL)
+			doubt = doubt_about(node, name);
+	if (doubt != NULL)
+		snprintf(text, HA_REASON_MAX,
+				 "the DCS has lost its data, and member \"%.63s\" %s; bring it back, or give up "
+				 "the commits that only it has with \"patroni_ctl failover\"",
+				 name, doubt);
+	json_decref(names);
+	return doubt != NULL;
+}
+
+/* Does invariant (2) apply to the next election? */
+bool
+ha_has_lost_sync_key(const HaNode *node)
+{
+	return node->settings.sync_mode != SYNC_PLAN_OFF && !node->view.sync.exists &&
+		   !node->view.has_leader &&
+		   (ha_former_members(node) != NULL || ha_former_data_holder(node) != NULL);
+}
+
+/* Does it keep this member from being elected?  If so, "text" receives the reason. */
+bool
+ha_awaits_former_member(const HaNode *node, char text[HA_REASON_MAX])
+{
+	if (!ha_has_lost_sync_key(node))
+		return false;
+	/* a member that was down for long does not know those that have joined since */
+	for (int i = 0; i < node->view.n_members; i++)
+		if (has_doubt(node, node->view.members[i].former_members_json, text))
+			return true;
+	return has_doubt(node, ha_former_members(node), text);
+}
+
+/* The facts for invariants (1) and (2). */
+HaFacts
+ha_dcs_loss_facts(const HaNode *node)
+{
+	char text[HA_REASON_MAX];
+
+	return (ha_former_data_holder(node) != NULL ? HA_FACT(DATA_ELSEWHERE) : 0) |
+		   (ha_awaits_former_member(node, text) ? HA_FACT(FORMER_MEMBER) : 0);
+}
+
+/* Invariant (4).  Call this before "next" replaces the view.  A loss comes with an outage. */
+void
+ha_dcs_loss_note_view(HaNode *node, const ClusterView *next)
+{
+	if (node->view.config_seen != 0 || next->config_seen != 0)
+		node->seen.is_config_deleted = next->config_seen == 0 && !node->dcs.is_silent &&
+									   next->dcs_id == node->view.dcs_id &&
+									   next->revision > node->view.revision;
+}
+
+static bool
+is_any_member_paused(const HaNode *node)
+{
+	for (int i = 0; i < node->view.n_members; i++)
+		if (node->view.members[i].is_paused)
+			return true;
+	return node->settings.is_paused;
+}
+
+/* Invariant (3).  A standby leaves it to a former primary for one ttl.  Called in each step. */
+void
+ha_restore_config(HaNode *node)
+{
+	int64_t due_ms = node->lease.free_since_ms;
+	HaAction *action;
+
+	if (!has_unknown_data(node) || node->view.has_leader || node->view.config_seen != 0 ||
+		node->seen.is_config_deleted || node->dcs.is_silent ||
+		node->settings.initial_config == NULL || !is_any_member_paused(node))
+		return;
+	if (!ha_was_primary(node) && !node->postgres.is_former_primary)
+		due_ms += node->settings.ttl_ms;
+	if (node->now_ms < due_ms)
+		ha_wake(node, due_ms);
+	if (node->now_ms < due_ms || !ha_is_ready(node, FOR_CONFIG))
+		return;
+	if (node->pending[FOR_CONFIG].failures == 0)
+		ha_log(node, 2, "config-restored",
+			   "writing this member's copy of the dynamic configuration to the DCS: the DCS has "
+			   "lost it during a pause");
+	action = ha_request(node, FOR_CONFIG, HA_CREATE_KEY, "config-restored",
+						"the cluster's dynamic configuration is missing");
+	ha_name_copy(action->key, sizeof(action->key), "config");
+	ha_set_text(node, action, strdup(node->settings.initial_config));
+}

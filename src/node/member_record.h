@@ -1,0 +1,15 @@
+/*-------------------------------------------------------------------------
+ *
+ * member_record.h
+ *      The names of the cluster's members, as a data directory remembers them.
+ *-------------------------------------------------------------------------
+ */
+#ifndef PATRONI_NODE_MEMBER_RECORD_H
+#define PATRONI_NODE_MEMBER_RECORD_H
+
+#include "node/host.h"
+
+extern char *member_record_text(const Host *host, const char *data_id);
+extern char *member_record_recall(const Host *host);
+
+#endif /* PATRONI_NODE_MEMBER_RECORD_H */
