@@ -193,13 +193,12 @@ ha_bootstrap_look(HaNode *node)
 	bool is_initialized = node->view.system_identifier[0] != '\0';
 
 	resume_interrupted(node);
+	notice_former_cluster(node);
 	if (!node->view.is_loaded)
 		return;
 	expire_claim(node);
 	if (is_initialized)
 		notice_other_cluster(node);
-	else
-		notice_former_cluster(node);
 	if (!must_unclaim(node))
 		return;
 	if (is_initialized && !ha_is_pending(node, FOR_INITIALIZE))
