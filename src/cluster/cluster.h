@@ -215,7 +215,7 @@ typedef struct FailoverRequest
 	char		scheduled_at[64];	/* as written */
 	char		refused[CLUSTER_REASON_MAX];	/* ours: why the last one was refused, in a
 											 * cleared key: {"refused": "..."}; "" = absent */
-	int64_t wait_ms; /* ours: how long a switchover may wait for its candidate; 0 = absent */
+	int64_t wait_ms;   /* ours: how long a switchover may wait for its candidate; 0 = absent */
 	bool discards_wal; /* ours: the candidate does not get the WAL of other standbys first */
 	uint64_t	version;
 } FailoverRequest;

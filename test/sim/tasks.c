@@ -523,7 +523,8 @@ find_divergence(int node, DivergenceFacts *facts, DivergenceResult *result)
 bool
 sim_can_compare_wal(void)
 {
-	return sim.profile.loses_dcs || sim.profile.has_source || sim.profile.is_multisite || sim.seed % 4 == 0 || sim.seed % 4 == 3;
+	return sim.profile.loses_dcs || sim.profile.has_source || sim.profile.is_multisite ||
+		   sim.seed % 4 == 0 || sim.seed % 4 == 3;
 }
 
 static void
