@@ -5,7 +5,8 @@
  *
  * The export is one JSON object with the configuration file, the certificates that all nodes
  * share, and the list of nodes.  It has all passwords, so it is never shown on a terminal or
- * written to a file that others can read.
+ * written to a file that others can read.  A witness node gets no certificates, and only those
+ * sections of the file that patroni_store reads.
  *
  * Invariants:
  *  (1) Joining replaces no file but the list of nodes, and writes nothing if one differs.
@@ -47,6 +48,49 @@ name_file(char *path, size_t size, const char *config_path, const char *suffix)
 															: strlen(config_path);
 
 	snprintf(path, size, "%.*s%s", (int) length, config_path, suffix);
+}
+
+/* A configuration as it is written, which the caller frees; NULL if it is not YAML. */
+static json_t *
+parse_configuration(const char *text, const char *path)
+{
+	ConfigProblems problems;
+	YamlSize size = { 0 };
+	Places places = { 0 };
+	json_t *document;
+
+	config_problems_init(&problems);
+	document = yaml_parse(text, strlen(text), path, &places, "", &size, &problems);
+	config_problems_free(&problems);
+	places_free(&places);
+	return document;
+}
+
+static bool
+is_witness(const json_t *node)
+{
+	return json_is_true(json_object_get(node, "witness"));
+}
+
+/* What a witness node needs of a configuration, as malloc'ed YAML; NULL when out of memory. */
+static char *
+witness_configuration(const json_t *document)
+{
+	static const char *const needed[] = { "scope", "namespace", "name", "members",
+										  "nodes", "raft",		"log" };
+	json_auto_t *part = json_pack("{}");
+	const json_t *citus = json_object_get(document, "citus");
+
+	for (size_t i = 0; i < sizeof(needed) / sizeof(needed[0]); i++)
+		json_object_set(part, needed[i], json_object_get(document, needed[i]));
+	/* These decide where the list of nodes is. */
+	if (citus != NULL)
+		json_object_set_new(part, "citus",
+							json_pack("{s:O*, s:O*, s:O*}", "group",
+									  json_object_get(citus, "group"), "database",
+									  json_object_get(citus, "database"), "databases",
+									  json_object_get(citus, "databases")));
+	return part != NULL ? format_yaml(part, false) : NULL;
 }
 
 /* ---------------------------------------------------------------- export */
@@ -103,6 +147,18 @@ add_certificates(json_t *files, const json_t *document, const char *config_path,
 		   (add_file(files, ".crt", certificate, error) && add_file(files, ".key", key, error));
 }
 
+static bool
+reduce_for_witness(json_t *export, Error *error)
+{
+	json_auto_t *document =
+		parse_configuration(text_of(export, "configuration"), text_of(export, "path"));
+	char *text = document != NULL ? witness_configuration(document) : NULL;
+	bool ok = json_object_set_new(export, "configuration", json_string(text)) == 0;
+
+	free(text);
+	return ok || error_set(error, "could not parse file \"%s\"", text_of(export, "path"));
+}
+
 /* Print what "node", an entry of "list", needs to join.  False: see "error". */
 bool
 node_export(const Ctl *ctl, const json_t *list, const json_t *node, Error *error)
@@ -114,8 +170,8 @@ node_export(const Ctl *ctl, const json_t *list, const json_t *node, Error *error
 
 	if (!output_is_private(error))
 		return false;
-	if (ctl->path[0] == '\0' || (json_object_get(ctl->document, "postgresql") == NULL &&
-								 !json_is_true(json_object_get(node, "witness"))))
+	if (ctl->path[0] == '\0' ||
+		(json_object_get(ctl->document, "postgresql") == NULL && !is_witness(node)))
 	{
 		error_set(error, "there is no configuration file of a member to export");
 		error_hint(error, "Run this command on a member, with its configuration file.");
@@ -131,7 +187,9 @@ node_export(const Ctl *ctl, const json_t *list, const json_t *node, Error *error
 	json_object_set_new(export, "secrets", rotation_load(ctl->document, path, NULL));
 	ok = (export != NULL || error_set(error, "the path \"%s\" cannot be used", ctl->path)) &&
 		 add_file(export, "configuration", path, error) &&
-		 add_certificates(json_object_get(export, "files"), ctl->document, path, error) &&
+		 (is_witness(node)
+			  ? reduce_for_witness(export, error)
+			  : add_certificates(json_object_get(export, "files"), ctl->document, path, error)) &&
 		 ((json_dumpf(export, stdout, JSON_COMPACT) == 0 && putchar('\n') != EOF) ||
 		  error_set(error, "could not write the export: %s", strerror(errno)));
 	json_decref(export);
@@ -303,26 +361,46 @@ is_right_host(const Join *join, Error *error)
 	return is_own || error_set(error, "the export is for %s, which is not this host", host);
 }
 
+/* A witness node that joins again may have a member's whole file, as version 1.5 exported it. */
+static void
+keep_witness_file(Join *join)
+{
+	static const char *const compared[] = { "scope", "members", "raft.partner_addrs",
+											"raft.password" };
+	char *text = file_read(join->path, CONFIG_FILE_SIZE_MAX, NULL);
+	json_auto_t *present = text != NULL ? parse_configuration(text, join->path) : NULL;
+	bool fits = present != NULL;
+
+	for (size_t i = 0; fits && i < sizeof(compared) / sizeof(compared[0]); i++)
+	{
+		const json_t *wanted = document_get(join->document, compared[i]);
+
+		fits = wanted == NULL || json_equal(wanted, document_get(present, compared[i]));
+	}
+	if (fits && json_object_get(present, "name") != NULL)
+		fits = strcmp(text_of(present, "name"), text_of(join->node, "name")) == 0;
+	free(fits ? join->text : text);
+	if (fits)
+		join->text = text;
+}
+
 static bool
 make_configuration(Join *join, const char *site, Error *error)
 {
 	const char *text = text_of(join->export, "configuration");
-	ConfigProblems problems;
-	YamlSize size = { 0 };
-	Places places = { 0 };
 
-	config_problems_init(&problems);
-	join->document = yaml_parse(text, strlen(text), join->path, &places, "", &size, &problems);
-	config_problems_free(&problems);
-	places_free(&places);
+	join->document = parse_configuration(text, join->path);
 	if (!json_is_object(join->document))
 		return error_set(error, "the configuration in the export is invalid");
 	if (site == NULL && is_same_for_all(join->document, join->node))
 		join->text = strdup(text);
 	else if (node_adapt_configuration(join->document, join->node, site, error))
-		join->text = format_yaml(join->document, false);
+		join->text = is_witness(join->node) ? witness_configuration(join->document)
+											: format_yaml(join->document, false);
 	else
 		return false;
+	if (is_witness(join->node))
+		keep_witness_file(join);
 	return join->text != NULL || error_set(error, "out of memory");
 }
 
@@ -382,9 +460,7 @@ node_join(Ctl *ctl)
 		 node_list_save(json_object_get(join.export, "list"), join.document, join.path, &error);
 	ctl->flags[OPTION_FORCE] = true; /* standard input cannot answer a question */
 	ok = (ok || ctl_report(&error)) &&
-		 setup_added_node(ctl, join.path,
-						  ctl->flags[OPTION_WITNESS] ||
-							  json_is_true(json_object_get(join.node, "witness")),
+		 setup_added_node(ctl, join.path, ctl->flags[OPTION_WITNESS] || is_witness(join.node),
 						  is_repeated);
 	free(join.text);
 	json_decref(join.document);
