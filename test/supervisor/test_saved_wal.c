@@ -22,6 +22,7 @@
 #include <cmocka.h>
 
 #include "postgres/data_files.h"
+#include "postgres/fork_segments.h"
 #include "supervisor/saved_wal.h"
 
 #define SEGMENT 0x10000
@@ -205,6 +206,54 @@ a_failed_write_leaves_nothing(void **state)
 	assert_int_equal(count("*"), 0);
 }
 
+/* The length of a file in pg_wal without its final zeros; -1 if it is missing. */
+static int
+used_bytes(const char *name)
+{
+	char path[PATH_MAX];
+	size_t length;
+	char *bytes;
+
+	snprintf(path, sizeof(path), "%s/pg_wal/%s", data, name);
+	if ((bytes = file_read(path, SEGMENT + 1, &length)) == NULL)
+		return -1;
+	assert_int_equal(length, strchr(name, '/') == NULL ? SEGMENT : 0);
+	while (length > 0 && bytes[length - 1] == 0)
+		length--;
+	free(bytes);
+	return (int) length;
+}
+
+static void
+a_rewind_leaves_no_way_beyond_a_fork(void **state)
+{
+	TimelineHistory history[] = { { .timeline = 1, .switch_lsn = 2 * SEGMENT + 0x100 },
+								  { .timeline = 3, .switch_lsn = 5 * SEGMENT + 0x100 },
+								  { .timeline = 4, .switch_lsn = 7 * SEGMENT + 0x100 },
+								  { .timeline = 5, .switch_lsn = 7 * SEGMENT + 0x200 } };
+	const DivergenceFacts facts = { .local_timeline = 1,
+									.has_local_history = true,
+									.leader_timeline = 6,
+									.leader_history = history,
+									.n_leader_history = 4 };
+	char path[PATH_MAX];
+
+	(void) state;
+	snprintf(path, sizeof(path), "%s/pg_wal/archive_status", data);
+	assert_int_equal(mkdir(path, 0700), 0);
+	put_segment("000000060000000000000007", 7 * SEGMENT, 6);
+	assert_true(fork_segments_create(data, SEGMENT, &facts, &error));
+	assert_int_equal(used_bytes("000000010000000000000001"), SEGMENT);
+	assert_int_equal(used_bytes("000000010000000000000002"), 0x100);
+	assert_int_equal(used_bytes("archive_status/000000010000000000000002.done"), 0);
+	assert_int_equal(used_bytes("000000030000000000000002"), 0x100);
+
+	/* only the archive has the next fork, and the leader has sent the last two */
+	assert_int_equal(used_bytes("000000040000000000000005"), 0);
+	assert_int_equal(used_bytes("000000050000000000000007"), -1);
+	assert_int_equal(used_bytes("000000060000000000000007"), SEGMENT);
+}
+
 int
 main(void)
 {
@@ -214,6 +263,7 @@ main(void)
 		cmocka_unit_test_setup_teardown(size_and_number_are_bounded, begin, end),
 		cmocka_unit_test_setup_teardown(an_interrupted_copy_is_replaced, begin, end),
 		cmocka_unit_test_setup_teardown(a_failed_write_leaves_nothing, begin, end),
+		cmocka_unit_test_setup_teardown(a_rewind_leaves_no_way_beyond_a_fork, begin, end),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

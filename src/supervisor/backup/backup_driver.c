@@ -151,11 +151,7 @@ control_archive_access(const Supervisor *supervisor, const ClusterView *view)
 	else if (driver.stalled_ms == 0)
 		driver.stalled_ms = clock_now_ms();
 
-	/*
-	 * A site that was down for long may find the fork's segment only in the archive.  Without it,
-	 * recovery reads the one of its own timeline beyond the fork (XLogFileReadAnyTLI() in
-	 * xlogrecovery.c), and cannot continue.
-	 */
+	/* a site that was down for long may find the fork's segment only in the archive */
 	if (task == HA_TASK_REWIND && settings->is_standby_cluster)
 		make_file(settings, BACKUP_CLONED);
 	is_wanted =

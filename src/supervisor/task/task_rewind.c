@@ -17,6 +17,7 @@
 #include <libpq-fe.h>
 
 #include "node/task_steps.h"
+#include "postgres/fork_segments.h"
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
 #include "postgres/wal_fork.h"
@@ -334,6 +335,7 @@ task_rewind(TaskWork *work)
 	const Settings *settings = work->settings;
 	Rewind rewind = { .leader = work->request->member };
 	RewindStep step;
+	ControlFile control;
 	Error error;
 
 	error_clear(&error);
@@ -359,7 +361,10 @@ task_rewind(TaskWork *work)
 	}
 	if (!data_files_remove_logical_slots(settings->data_dir, &error) ||
 		(rewind.end == REWIND_DONE &&
-		 (!task_flush(work, &error) ||
+		 (!control_file_load(settings->data_dir, &control, &error) ||
+		  !fork_segments_create(settings->data_dir, control.wal_segment_size, &rewind.facts,
+								&error) ||
+		  !task_flush(work, &error) ||
 		  !member_files_restore(settings, settings->data_dir, &error))) ||
 		!conf_restore_backups(settings, &error) || !task_write_configuration(work, true, &error))
 		task_leave(work, HA_TASK_FAILED, error.message);
