@@ -25,6 +25,7 @@
 #include "base/lease_page.h"
 #include "backend/consumer_hold.h"
 #include "backend/compat.h"
+#include "backend/copied_server.h"
 #include "backend/disk_full.h"
 #include "backend/drop_names.h"
 #include "backend/extension_schema.h"
@@ -275,7 +276,7 @@ map_lease_page(void)
 				(errcode(ERRCODE_CONFIG_FILE_ERROR),
 				 errmsg("%s", error.message),
 				 errdetail("Without it, this server could accept writes after its leader lease has expired."),
-				 errhint("Start the server with patroni_supervisor, or unset \"patroni.lease_page\" to run it without high availability.")));
+				 errhint("Start the server with patroni_supervisor, or unset \"patroni.lease_page\" and \"patroni.socket\" to run it without high availability.")));
 	/* the files of a member were written, and the attach did not get further */
 	if (lease_page_is_standalone(lease_page))
 		lease_page_attach(lease_page, LEASE_CLOSED_US);
@@ -354,6 +355,8 @@ _PG_init(void)
 	if (!IsPostmasterEnvironment || IsBinaryUpgrade)
 		return;
 	if (socket_path[0] == '\0' && scratch_server_init())
+		return;
+	if (copied_server_init())
 		return;
 	if (lease_page_name[0] != '\0')
 		map_lease_page();

@@ -1,0 +1,12 @@
+/*-------------------------------------------------------------------------
+ *
+ * copied_server.h
+ *      Makes a plain server of a copy of a member's data directory.
+ *-------------------------------------------------------------------------
+ */
+#ifndef PATRONI_BACKEND_COPIED_SERVER_H
+#define PATRONI_BACKEND_COPIED_SERVER_H
+
+extern bool copied_server_init(void);
+
+#endif /* PATRONI_BACKEND_COPIED_SERVER_H */
