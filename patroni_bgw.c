@@ -106,6 +106,7 @@ static bool
 check_lease_page(char **value, void **extra, GucSource source)
 {
 	is_lease_page_set |= source != PGC_S_DEFAULT;
+	health_record_reload();
 	if (source == PGC_S_FILE)
 		ignore_name_in_use(*value, standalone_page_name);
 	if ((*value)[0] == '\0')

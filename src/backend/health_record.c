@@ -42,6 +42,7 @@ static emit_log_hook_type previous_log_hook;
 static shmem_startup_hook_type previous_startup_hook;
 
 static ClientRecord *clients;
+static LeaseText *reload_failure;
 
 /* This process has completed InitPostgres(). */
 static bool has_started;
@@ -173,6 +174,20 @@ record_postmaster_failure(LeaseHealth *health, const ErrorData *error)
 	else if (begins_with(error, "could not fork worker") ||
 			 begins_with(error, "could not fork background worker"))
 		record_host_failure(health, error, true);
+	/* a start fails on these, except for pg_ident.conf (PostmasterMain()) */
+	else if (begins_with(error, "SSL configuration was not reloaded") ||
+			 (begins_with(error, "%s was not reloaded") &&
+			  strstr(error->message, "pg_ident.conf") == NULL &&
+			  strstr(error->message, IdentFileName) == NULL))
+		lease_text_write(reload_failure, error->message);
+}
+
+/* Call this while a process reads postgresql.conf.  The postmaster loads the other files next. */
+void
+health_record_reload(void)
+{
+	if (reload_failure != NULL && !IsUnderPostmaster)
+		lease_text_write(reload_failure, "");
 }
 
 /* Could this message explain why the server does not run, stream or archive? */
@@ -274,16 +289,24 @@ patroni_session_probe_main(Datum argument)
 	proc_exit(0);
 }
 
+static void *
+share_record(const char *name, size_t size)
+{
+	void *record = mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+
+	if (record == MAP_FAILED)
+		ereport(FATAL, (errcode(ERRCODE_OUT_OF_MEMORY),
+						errmsg("could not map anonymous shared memory: %m")));
+	*find_rendezvous_variable(name) = record;
+	return record;
+}
+
 /* Install the hooks; for _PG_init() in a postmaster that has a lease page. */
 void
 health_record_init(void)
 {
-	clients =
-		mmap(NULL, sizeof(ClientRecord), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-	if (clients == MAP_FAILED)
-		ereport(FATAL, (errcode(ERRCODE_OUT_OF_MEMORY),
-						errmsg("could not map anonymous shared memory: %m")));
-	*find_rendezvous_variable(CLIENT_RECORD_NAME) = clients;
+	clients = share_record(CLIENT_RECORD_NAME, sizeof(ClientRecord));
+	reload_failure = share_record(RELOAD_RECORD_NAME, sizeof(LeaseText));
 	atomic_store(&patroni_lease_page()->health.probe_server, 0);
 	previous_log_hook = emit_log_hook;
 	emit_log_hook = record_message;

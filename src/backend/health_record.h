@@ -7,6 +7,10 @@
 #ifndef PATRONI_BACKEND_HEALTH_RECORD_H
 #define PATRONI_BACKEND_HEALTH_RECORD_H
 
+/* A rendezvous variable for a LeaseText: what the postmaster has rejected in its last reload. */
+#define RELOAD_RECORD_NAME "patroni reload record 1"
+
 extern void health_record_init(void);
+extern void health_record_reload(void);
 
 #endif /* PATRONI_BACKEND_HEALTH_RECORD_H */

@@ -45,6 +45,12 @@ const ConcernKind concern_kinds[CONCERN_COUNT] = {
 							   "failover" },
 	[CONCERN_SLOW] = { "member_slow", CONCERN_IS_REASON,
 					   "Check the disk and the load of that node." },
+	[CONCERN_SETTING_INVALID] = { "setting_invalid", CONCERN_IS_REASON,
+								  "Install what is missing, or correct the setting where it was "
+								  "made, as with: patroni_ctl edit-config" },
+	[CONCERN_PREVIOUS_SETTINGS] = { "previous_settings", CONCERN_IS_REASON,
+									"PostgreSQL's log on that node has the cause. Correct it, and "
+									"run: patroni_ctl restart --rolling --pending" },
 	[CONCERN_CONNECTIONS_EXHAUSTED] = { "connections_exhausted", CONCERN_IS_REASON,
 										"End idle sessions, use a connection pool, or raise "
 										"max_connections." },

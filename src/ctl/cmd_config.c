@@ -21,6 +21,7 @@
 #include "config/setting_units.h"
 #include "ctl/admit.h"
 #include "ctl/backup/backup.h"
+#include "ctl/parameter_trial.h"
 #include "ctl/schedule.h"
 #include "ctl/store_update.h"
 #include "postgres/program.h"
@@ -334,6 +335,8 @@ refuse_mistakes(Ctl *ctl, const CtlCluster *cluster, const json_t *config, const
 	config_problems_free(&problems);
 	config_problems_free(&old);
 	free(before);
+	if (!is_refused)
+		parameter_trial_warn(ctl->document, config, cluster->groups[0].config);
 	return is_refused;
 }
 

@@ -178,6 +178,27 @@ restart_body(const Ctl *ctl, const CtlCluster *cluster, const char *scheduled_at
 	return NULL;
 }
 
+static void
+warn_of_previous_settings(Ctl *ctl, const CtlMember *member)
+{
+	const char *names;
+	RestAnswer answer;
+	json_t *status;
+	Error error;
+
+	if (member->known.product_version[0] == '\0' ||
+		!client_call(ctl, member, "GET", "patroni", NULL, 5000, &answer, &error))
+		return;
+	status = json_loads(answer.text, 0, NULL);
+	names = json_string_value(
+		json_object_get(json_object_get(status, "patroni_bgw"), "previous_settings"));
+	if (names != NULL)
+		ctl_warn("%s did not start with its new settings, and runs with the previous values of: %s",
+				 member->known.name, names);
+	json_decref(status);
+	client_answer_free(&answer);
+}
+
 static bool
 restart_member(Ctl *ctl, const CtlMember *member, const json_t *body)
 {
@@ -199,7 +220,10 @@ restart_member(Ctl *ctl, const CtlMember *member, const json_t *body)
 		return false;
 	}
 	if (answer.status == 200)
+	{
 		printf("Success: restart on member %s\n", name);
+		warn_of_previous_settings(ctl, member);
+	}
 	else if (answer.status == 202)
 		printf("Success: restart scheduled on member %s\n", name);
 	else if (answer.status == 409)

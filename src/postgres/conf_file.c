@@ -485,6 +485,13 @@ keep_base_file(const Settings *settings, const char *conf, char *include, size_t
 	return file_replace(base, "", 0, file_mode(settings, base), error);
 }
 
+/* Write one line of a configuration file, with the value quoted.  The caller checks the stream. */
+void
+conf_put_setting(FILE *file, const char *name, const char *value)
+{
+	put_setting(file, name, value);
+}
+
 /* Has this server been written a configuration by us, or by Patroni? */
 bool
 conf_is_managed(const Settings *settings)

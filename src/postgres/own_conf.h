@@ -14,6 +14,7 @@
 #define OWN_CONF_MAX	(4 * 1024 * 1024)	/* bytes of a configuration file */
 
 extern bool conf_line(const char **text, char *name, size_t name_size, char *value, size_t size);
+extern void conf_put_setting(FILE *file, const char *name, const char *value);
 extern bool own_conf_value(const Settings *settings, const char *name, char *value, size_t size);
 extern bool own_conf_altered(const Settings *settings, const char *name, char *value, size_t size);
 extern bool own_conf_in_force(const Settings *settings, const char *name, char *value, size_t size);

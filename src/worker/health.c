@@ -24,6 +24,7 @@
 #include "node/self_check.h"
 #include "postgres/postgres_dir.h"
 #include "worker/client_faults.h"
+#include "worker/config_watch.h"
 #include "worker/session_probe.h"
 #include "worker/wal_limit.h"
 
@@ -118,4 +119,5 @@ health_look(Worker *worker, int64_t now_ms, HaPostgres *postgres)
 	session_probe_turn(worker, now_ms);
 	client_faults_report(postgres, now_ms);
 	wal_limit_report(postgres);
+	config_watch_report(postgres, now_ms);
 }

@@ -48,10 +48,10 @@
 #include "postgres/history_load.h"
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
-#include "postgres/previous_settings.h"
 #include "backend/compat.h"
 #include "worker/archive_keeper.h"
 #include "worker/archive_replay.h"
+#include "worker/config_watch.h"
 #include "worker/replay_blockers.h"
 #include "worker/replay_pause.h"
 #include "worker/warm_up.h"
@@ -338,11 +338,8 @@ look_at_pending_restart(Worker *worker, HaPostgres *now)
 			strcpy(now->pending_restart_reason, text);
 		free(text);
 	}
-	error_clear(&error);
-	if (!previous_settings_write(DataDir, previous, &error))
-		ereport(WARNING, (errmsg("could not record the settings that a restart would change"),
-						  errdetail("%s", error.message)));
-	json_decref(previous);
+	config_watch_reloaded(
+		previous, json_string_value(json_object_get(command_line, "shared_preload_libraries")));
 	json_decref(reasons);
 	json_decref(command_line);
 	json_decref(config_file);
@@ -814,6 +811,7 @@ look_at_server(Worker *worker, void *argument)
 	slot_keeper_look(worker, now);
 	if (observer->settings_are_stale)
 		look_at_settings(worker, now);
+	config_watch_look(now);
 	look_at_senders(worker, now, now_ms);
 	now->is_isolated = commit_watch_is_isolated(worker->commit_watch);
 	health_look(worker, now_ms, now);

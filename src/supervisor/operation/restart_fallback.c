@@ -1,13 +1,13 @@
 /*-------------------------------------------------------------------------
  *
  * restart_fallback.c
- *      Starts PostgreSQL with its previous settings if a rolling restart cannot start it.
+ *      Starts PostgreSQL with its previous settings if it does not start with the new ones.
  *
  * New settings cannot be tested while the server runs: a second server would need the
  * same memory, huge pages and ports again.  So a start that fails is repeated at once, as
  * a part of the same task, with the values that the last server had recorded
- * (postgres/previous_settings.h).  They go on the command line, which overrides every
- * source of the new ones.  The configuration is not changed, so the restart stays pending.
+ * (postgres/previous_settings.h).  The configuration is not changed, and is reloaded after
+ * the start.  So valid changes take effect, and worker/config_watch.c reports the others.
  *
  * Later starts also try the configured settings first, and fall back as long as those fail.
  *-------------------------------------------------------------------------
@@ -29,9 +29,10 @@ static struct
 	char member[CLUSTER_NAME_MAX];
 	char conn_url[CLUSTER_URL_MAX];
 	char slot[CLUSTER_NAME_MAX];
-	json_t *values; /* of the second attempt in progress; NULL = there is none */
-	json_t *in_use; /* that the server was last started with; NULL = the configured ones */
-	char *names;	/* of in_use, separated by commas */
+	json_t *values;	   /* of the second attempt in progress; NULL = there is none */
+	json_t *in_use;	   /* that the server was last started with; NULL = the configured ones */
+	char *names;	   /* of in_use, separated by commas */
+	char *tried_names; /* likewise of "values" */
 } fallback;
 
 static bool
@@ -101,13 +102,19 @@ note_start(Supervisor *supervisor, json_t *values)
 static json_t *
 find_values(const Settings *settings)
 {
-	json_t *values;
+	json_t *values = previous_settings_read(settings->data_dir);
 
-	if (fallback.in_use == NULL && !rolling_driver_restarts(settings->name))
-		return NULL;
-	values = previous_settings_read(settings->data_dir);
-	if (values == NULL)
+	/* the member publishes its new address, so it is of no use at the old one */
+	if (!rolling_driver_restarts(settings->name))
+	{
+		json_object_del(values, "listen_addresses");
+		json_object_del(values, "port");
+	}
+	if (json_object_size(values) == 0)
+	{
+		json_decref(values);
 		return json_incref(fallback.in_use);
+	}
 	json_object_update_missing(values, fallback.in_use);
 	return values;
 }
@@ -135,7 +142,10 @@ restart_fallback_retry(Supervisor *supervisor, const TaskResult *result)
 		return false;
 	log_write(LOG_LEVEL_WARNING, "could not start PostgreSQL, trying its previous settings",
 			  result->message, NULL);
+	free(fallback.tried_names);
+	fallback.tried_names = list_names(fallback.values);
 	fallback.request.overrides = fallback.values;
+	fallback.request.override_names = fallback.tried_names;
 	error_clear(&error);
 	if (task_start(supervisor->tasks, &fallback.request, settings, &error))
 		return true;

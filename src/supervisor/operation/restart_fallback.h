@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * restart_fallback.h
- *      Starts PostgreSQL with its previous settings if a rolling restart cannot start it.
+ *      Starts PostgreSQL with its previous settings if it does not start with the new ones.
  *-------------------------------------------------------------------------
  */
 #ifndef PATRONI_SUPERVISOR_RESTART_FALLBACK_H

@@ -81,7 +81,8 @@ typedef struct TaskRequest
 	uint32_t	timeline;		/* CHECK_DIVERGENCE: of the running standby; 0 = unknown */
 	Lsn			start_lsn;		/* WAL_END: where to begin looking; 0 = checkpoint.
 								 * CHECK_DIVERGENCE: replayed by a standby that is starting */
-	json_t *overrides;			/* START: parameters for the command line, borrowed; NULL = none */
+	json_t *overrides;			/* START: see postgres/previous_settings.h; borrowed, NULL = none */
+	const char *override_names; /* their names, separated by commas; likewise */
 } TaskRequest;
 
 typedef struct TaskRunner TaskRunner;

@@ -20,6 +20,7 @@
 #include "postgres/fork_segments.h"
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
+#include "postgres/previous_settings.h"
 #include "postgres/wal_fork.h"
 #include "postgres/data_files.h"
 #include "postgres/replace/member_files.h"
@@ -334,11 +335,15 @@ task_rewind(TaskWork *work)
 {
 	const Settings *settings = work->settings;
 	Rewind rewind = { .leader = work->request->member };
+	json_t *previous = previous_settings_collect(settings, task_version_num(settings), true);
 	RewindStep step;
 	ControlFile control;
 	Error error;
 
 	error_clear(&error);
+	/* crash recovery and pg_rewind run the server's program, which a new setting could prevent */
+	if (!previous_settings_append(settings, previous, &error))
+		task_warn(&error);
 	while ((step = begin_rewind(work, &rewind)) == REWIND_RECOVER)
 	{
 		if (!crash_recovery(work, &error))
@@ -359,6 +364,7 @@ task_rewind(TaskWork *work)
 		task_redact(settings, rewind.why.message);
 		task_leave(work, rewind.outcome, rewind.why.message);
 	}
+	task_keep_previous_settings(settings, previous); /* pg_rewind has removed the file */
 	if (!data_files_remove_logical_slots(settings->data_dir, &error) ||
 		(rewind.end == REWIND_DONE &&
 		 (!control_file_load(settings->data_dir, &control, &error) ||

@@ -155,6 +155,17 @@ report_tablespace(bool is_created, const Error *message)
 	task_report("L%d %s", is_created ? 1 : 2, message->message);
 }
 
+/* Store and release a result of previous_settings_collect().  A failure is a warning. */
+void
+task_keep_previous_settings(const Settings *settings, json_t *values)
+{
+	Error error;
+
+	if (values != NULL && !previous_settings_write(settings->data_dir, values, &error))
+		task_report("L2 could not record the previous settings: %s", error.message);
+	json_decref(values);
+}
+
 static void
 work_start(TaskWork *work, bool is_standby, char *const *arguments)
 {
@@ -192,6 +203,10 @@ work_start(TaskWork *work, bool is_standby, char *const *arguments)
 		data_former_primary_clear(settings->data_dir);
 	else if (!data_former_primary_set(settings->data_dir, work->request->timeline, &error))
 		task_report("L2 could not mark this member as a former primary: %s", error.message);
+	if (work->request->overrides == NULL)
+		task_keep_previous_settings(
+			settings, previous_settings_collect(settings, task_version_num(settings), is_standby));
+	previous_settings_apply(settings->document, work->request->overrides);
 	config_problems_init(&problems);
 	if ((is_standby && !prepare_timelines(settings->data_dir, &error)) ||
 		!task_write_configuration(work, is_standby, &error) ||
@@ -216,6 +231,8 @@ work_start(TaskWork *work, bool is_standby, char *const *arguments)
 			 previous_setting_fits_standby(settings->data_dir, key, json_string_value(value))))
 			tool_word(work, "--%s=%s", key, json_string_value(value));
 	}
+	if (work->request->override_names != NULL)
+		tool_word(work, "--" PREVIOUS_SETTINGS_OPTION "=%s", work->request->override_names);
 	for (int i = 0; i < TASK_ARGUMENTS_MAX && arguments[i] != NULL; i++)
 		tool_word(work, "%s", arguments[i]);
 	tablespace_create_unused(settings->data_dir, report_tablespace);

@@ -165,6 +165,7 @@ extern const char *task_option(const TaskWork *work, const char *name);
 /* --- configuration: task_work.c --- */
 
 extern int task_version_num(const Settings *settings);
+extern void task_keep_previous_settings(const Settings *settings, json_t *values);
 extern bool task_write_files(TaskWork *work, bool is_standby, Error *error) MUST_CHECK;
 extern bool task_write_configuration(TaskWork *work, bool is_standby, Error *error) MUST_CHECK;
 

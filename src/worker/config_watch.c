@@ -1,0 +1,170 @@
+/*-------------------------------------------------------------------------
+ *
+ * config_watch.c
+ *      Finds and reports settings that would prevent the next start.
+ *
+ * A reload only logs an invalid value, but a start fails on it (ProcessConfigFileInternal() in
+ * guc.c).  So the files are checked after each reload, as for the view pg_file_settings.  The values
+ * in force are recorded for supervisor/operation/restart_fallback.c.
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include "worker/config_watch.h"
+
+#include "fmgr.h"
+#include "miscadmin.h"
+#include "utils/guc.h"
+
+#include "backend/health_record.h"
+#include "base/lease_health.h"
+#include "postgres/preload_check.h"
+#include "postgres/previous_settings.h"
+
+#define LIBRARIES_EVERY_MS 5000
+
+static struct
+{
+	json_t *previous; /* owned; see postgres/previous_settings.h */
+	bool is_checked;
+	json_t *libraries; /* owned; shared_preload_libraries of the next start, NULL = unchanged */
+	int64 libraries_at_ms;
+
+	/* "" = none; the buffers are longer than a concern, which marks where it cuts a text */
+	char file_error[2 * CONCERN_TEXT_MAX];
+	char missing_library[PATH_MAX];
+	bool has_fallen_back;
+} watch;
+
+/* The server ignores all but the last occurrence of a name in the same spelling. */
+static bool
+is_superseded(const ConfigVariable *item)
+{
+	for (const ConfigVariable *later = item->next; later != NULL; later = later->next)
+		if (!later->ignore && strcmp(later->name, item->name) == 0)
+			return true;
+	return false;
+}
+
+/* Why the server would not start with this line; NULL if it would.  The value may be a secret. */
+static const char *
+check_line(const ConfigVariable *item)
+{
+	const char *in_force;
+
+	if (item->errmsg != NULL)
+		return item->errmsg;
+
+	/* an invalid value of an extension is only a warning (define_custom_variable()) */
+	if (item->ignore || strchr(item->name, '.') != NULL || is_superseded(item) ||
+		set_config_option(item->name, item->value, PGC_POSTMASTER, PGC_S_FILE, GUC_ACTION_SET,
+						  false, DEBUG5, false) != 0)
+		return NULL;
+	in_force = GetConfigOption(item->name, true, false);
+	json_object_set_new(watch.previous, item->name,
+						in_force != NULL ? json_pack("[s]", in_force) : json_null());
+	return psprintf("%s parameter \"%s\"", in_force != NULL ? "invalid value for" : "unrecognized",
+					item->name);
+}
+
+static void
+check_files(void)
+{
+	ConfigVariable *head = NULL;
+	ConfigVariable *tail = NULL;
+
+	watch.file_error[0] = '\0';
+	(void) ParseConfigFile(ConfigFileName, true, NULL, 0, 0, DEBUG5, &head, &tail);
+	(void) ParseConfigFile(PG_AUTOCONF_FILENAME, false, NULL, 0, 0, DEBUG5, &head, &tail);
+	for (const ConfigVariable *item = head; item != NULL; item = item->next)
+	{
+		const char *problem = check_line(item);
+
+		if (problem != NULL && watch.file_error[0] == '\0')
+			snprintf(watch.file_error, sizeof(watch.file_error), "%s (%s, line %d)", problem,
+					 item->filename != NULL ? item->filename : ConfigFileName, item->sourceline);
+	}
+	FreeConfigVariables(head);
+}
+
+/* Was the server started with the previous value of a parameter that still differs? */
+static bool
+has_fallen_back(void)
+{
+	const char *option = GetConfigOption(PREVIOUS_SETTINGS_OPTION, true, false);
+	char *rest = option != NULL ? pstrdup(option) : NULL;
+
+	for (const char *name; (name = strsep(&rest, ", ")) != NULL;)
+		if (json_object_get(watch.previous, name) != NULL)
+			return true;
+	return false;
+}
+
+/*
+ * The files or the settings have changed.  "pending" has the values in force of the parameters that
+ * wait for a restart, and is taken over.  "libraries" are those of the next start, or NULL.
+ */
+void
+config_watch_reloaded(json_t *pending, const char *libraries)
+{
+	json_decref(watch.previous);
+	json_decref(watch.libraries);
+	watch.previous = pending;
+	watch.libraries = json_object_get(pending, "shared_preload_libraries") != NULL
+						  ? json_string(libraries)
+						  : NULL;
+	watch.libraries_at_ms = 0;
+	watch.is_checked = false;
+}
+
+/* Check and record after a change.  Values count only once the server runs.  May raise an ERROR. */
+void
+config_watch_look(const HaPostgres *postgres)
+{
+	Error error;
+
+	if (watch.previous == NULL || watch.is_checked || postgres->server != HA_SERVER_RUNNING)
+		return;
+	watch.is_checked = true; /* an ERROR must not recur in each turn */
+	check_files();
+	watch.has_fallen_back = has_fallen_back();
+	if (!previous_settings_write(DataDir, watch.previous, &error))
+		ereport(WARNING, (errmsg("could not record the settings that a restart would change"),
+						  errdetail("%s", error.message)));
+}
+
+/* A library may be installed at any time after it was configured. */
+static void
+check_libraries(int64 now_ms)
+{
+	if (now_ms < watch.libraries_at_ms)
+		return;
+	watch.libraries_at_ms = now_ms + LIBRARIES_EVERY_MS;
+	if (watch.libraries == NULL || strcmp(Dynamic_library_path, "$libdir") != 0 ||
+		!preload_find_missing(json_string_value(watch.libraries), pkglib_path,
+							  watch.missing_library))
+		watch.missing_library[0] = '\0';
+}
+
+/* Add to postgres->concerns, after self_check().  May raise an ERROR. */
+void
+config_watch_report(HaPostgres *postgres, int64 now_ms)
+{
+	const LeaseText *rejected = *find_rendezvous_variable(RELOAD_RECORD_NAME);
+	const char *problem = watch.file_error;
+	char text[LEASE_TEXT_MAX];
+
+	check_libraries(now_ms);
+	if (problem[0] == '\0' && watch.missing_library[0] != '\0')
+		problem = psprintf("library \"%s\" is not installed", watch.missing_library);
+	if (problem[0] == '\0' && rejected != NULL)
+		problem = lease_text_read(rejected, text);
+	if (problem[0] != '\0')
+		concerns_add(postgres->concerns, CONCERN_SETTING_INVALID,
+					 psprintf("cannot start with its configuration: %s", problem));
+	if (watch.has_fallen_back)
+		concerns_add(postgres->concerns, CONCERN_PREVIOUS_SETTINGS,
+					 psprintf("did not start with its new settings, and was started with the "
+							  "previous values of: %s",
+							  GetConfigOption(PREVIOUS_SETTINGS_OPTION, false, false)));
+}

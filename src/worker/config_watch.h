@@ -1,0 +1,18 @@
+/*-------------------------------------------------------------------------
+ *
+ * config_watch.h
+ *      Finds and reports settings that would prevent the next start.
+ *-------------------------------------------------------------------------
+ */
+#ifndef PATRONI_WORKER_CONFIG_WATCH_H
+#define PATRONI_WORKER_CONFIG_WATCH_H
+
+#include <jansson.h>
+
+#include "ha/ha.h"
+
+extern void config_watch_reloaded(json_t *pending, const char *libraries);
+extern void config_watch_look(const HaPostgres *postgres);
+extern void config_watch_report(HaPostgres *postgres, int64 now_ms);
+
+#endif /* PATRONI_WORKER_CONFIG_WATCH_H */

@@ -1,0 +1,75 @@
+# A setting that would prevent the next start is reported at once, and members start with the values that they last ran with.
+
+use strict;
+use warnings;
+
+use Backups qw(ctl);
+use File::Copy qw(copy);
+use PatroniCluster;
+use Test::More;
+
+my $cluster = PatroniCluster->new('invalid_settings', members => 2, dcs => { ttl => 10 }, parameters => { timezone => 'Asia/Tokyo' });
+my ($one, $two) = $cluster->nodes;
+
+sub edit { my @pairs = @_; return ctl($one, 'edit-config', '--force', map { ('--pg', $_) } @pairs); }
+
+sub reports
+{
+	my ($node, $code, $pattern, $name) = @_;
+
+	return ok($cluster->wait_for($name, sub { ($node->findings->{$code} // '') =~ /"$node->{name}".*$pattern/ }, every_ms => 200), $name);
+}
+
+sub reports_nothing
+{
+	my ($name) = @_;
+
+	return ok($cluster->wait_for($name, sub { $one->findings->{verdict} eq 'healthy' }, every_ms => 200), $name);
+}
+
+$cluster->start;
+unlike(edit('timezone=Europe/Paris', 'work_mem=5MB'), qr/rejects/, 'a valid value gets no warning');
+$_->wait_for_sql(q{SELECT current_setting('timezone') = 'Europe/Paris'}, reconnect => 1) for $one, $two;
+
+# One member is down during the change, and the other loses power with a commit that has to be rewound.
+$cluster->settle;
+$two->stop;
+like(edit('timezone=Europe/Berln', 'work_mem=6MB'), qr/^0 .*timezone: PostgreSQL on this node rejects/s, 'edit-config warns of a mistyped value');
+reports($one, 'setting_invalid', qr/invalid value for parameter "timezone"/, 'the verdict names it');
+$one->sql('CREATE TABLE diverged ()');
+$one->kill9;
+$two->start;
+$cluster->wait_for_leader(is => $two);
+$one->start;
+$cluster->wait_until_streaming;
+like($one->log_text, qr/running pg_rewind/, 'the former primary is rewound');
+for my $node ($one, $two)
+{
+	reports($node, 'previous_settings', qr/timezone/, "$node->{name} reports its previous settings");
+	is($node->sql(q{SELECT current_setting('timezone'), current_setting('work_mem')}), 'Europe/Paris|6MB', '... and has the valid part of the change');
+}
+edit('timezone=Europe/Berlin');
+reports_nothing('the correction needs no restart');
+is($one->sql('SHOW timezone'), 'Europe/Berlin', '... and takes effect');
+
+my $library = "$cluster->{base}/late";
+like(edit("shared_preload_libraries=$library"), qr/^0 .*late" is not installed on this node/s, 'a missing library is accepted with a warning');
+reports($one, 'setting_invalid', qr/late" is not installed/, 'the verdict names it');
+like(ctl($one, 'restart', '--force', $cluster->{scope}, $one->{name}), qr/previous values of: shared_preload_libraries/, 'a restart reports the fallback');
+reports($one, 'previous_settings', qr/shared_preload_libraries/, 'and so does the verdict');
+copy($one->sql(q{SELECT setting || '/auto_explain.so' FROM pg_config WHERE name = 'PKGLIBDIR'}), "$library.so") or die "could not copy: $!\n";
+chmod 0755, "$library.so";
+$cluster->is_soon(sub { $one->findings->{setting_invalid} // '' }, '', 'its installation is noticed');
+unlike(ctl($one, 'restart', '--force', $cluster->{scope}, $one->{name}), qr/previous values/, 'and the next restart loads it');
+
+push @{ $one->{config}{postgresql}{pg_hba} }, 'host all all 10.0.0.0/8 turst';
+$one->write_config;
+$one->reload;
+reports($one, 'setting_invalid', qr/pg_hba.conf was not reloaded/, 'an invalid pg_hba.conf is reported');
+pop @{ $one->{config}{postgresql}{pg_hba} };
+$one->write_config;
+$one->reload;
+edit('shared_preload_libraries=null');
+$cluster->is_soon(sub { join '', map { $one->findings->{$_} // '' } qw(setting_invalid previous_settings) }, '', 'until it is corrected');
+
+done_testing();
