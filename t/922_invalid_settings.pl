@@ -8,7 +8,8 @@ use File::Copy qw(copy);
 use PatroniCluster;
 use Test::More;
 
-my $cluster = PatroniCluster->new('invalid_settings', members => 2, dcs => { ttl => 10 }, parameters => { timezone => 'Asia/Tokyo' });
+my $cluster = PatroniCluster->new('invalid_settings', members => 2, dcs => { ttl => 10 }, parameters => { timezone => 'Asia/Tokyo' },
+	config => sub { $_[1]{restapi}{authentication} = { username => 'operator', password => 'rest' } });
 my ($one, $two) = $cluster->nodes;
 
 sub edit { my @pairs = @_; return ctl($one, 'edit-config', '--force', map { ('--pg', $_) } @pairs); }

@@ -814,6 +814,25 @@ judge_archive(Judgement *judgement)
 }
 
 static void
+judge_rollback(Judgement *judgement)
+{
+	const json_t *abandoned = json_object_get(judgement->facts->backup, "abandoned");
+	long long timeline = number_of(abandoned, "timeline");
+	char hint[VERDICT_TEXT_MAX];
+
+	if (abandoned == NULL)
+		return;
+	snprintf(hint, sizeof(hint),
+			 "To get them back, in place of the commits since then: patroni_ctl restore --latest "
+			 "--timeline %lld",
+			 timeline);
+	verdict_add(judgement, REASON_ROLLED_BACK, NULL, hint,
+				"the cluster has continued from an earlier state: the repository has later commits "
+				"on timeline %lld, up to %s",
+				timeline, text_of(abandoned, "until"));
+}
+
+static void
 report_certificate(Judgement *judgement, const char *name, const char *problem)
 {
 	if (problem != NULL && problem[0] != '\0')
@@ -964,6 +983,7 @@ verdict_of(const VerdictFacts *observed)
 	judge_heartbeats(&judgement);
 	verdict_judge_proxies(&judgement);
 	judge_archive(&judgement);
+	judge_rollback(&judgement);
 	if (facts->backup != NULL && facts->is_dcs_reachable)
 		judgement.is_incomplete |=
 			json_array_extend(degraded, json_object_get(facts->backup, "reasons")) != 0;

@@ -78,6 +78,7 @@
 	X(REASON_SITE_NOT_FOLLOWING, "site_not_following", SEVERITY_DEGRADED, false) \
 	X(REASON_SITE_CANNOT_TAKE_OVER, "site_cannot_take_over", SEVERITY_DEGRADED, false) \
 	X(REASON_DELAYED_NOT_STREAMING, "delayed_not_streaming", SEVERITY_NOTE, false) \
+	X(REASON_ROLLED_BACK, "rolled_back", SEVERITY_NOTE, false) \
 	X(REASON_SITE_NOT_AUTOMATIC, "site_not_automatic", SEVERITY_NOTE, false) \
 	X(REASON_HEARTBEATS_UNUSED, "heartbeats_unused", SEVERITY_NOTE, false) \
 	X(REASON_DCS_NOT_REDUNDANT, "dcs_not_redundant", SEVERITY_NOTE, false) \

@@ -15,6 +15,7 @@
 #include <time.h>
 
 #include "cluster/fields.h"
+#include "cluster/restored.h"
 #include "cluster/text.h"
 #include "cluster/verdict_codes.h"
 #include "command/restore_points.h"
@@ -26,6 +27,8 @@
 #define TAKE_ONE		"Take one, and see why it fails: patroni_ctl backup now"
 
 #define LIMIT_TEXT_MAX 96
+
+#define ABANDONED_NOTED_S 604800 /* a week */
 
 #define RENEWALS_PER_TIMEOUT 4
 #define GAP_BACKUP_EVERY_S	 600   /* while WAL keeps being dropped */
@@ -709,6 +712,25 @@ list_ranges(const BackupFacts *facts)
 	return ranges;
 }
 
+/* For the verdict's note, as a new object; NULL if it does not apply, or no longer does. */
+static json_t *
+describe_abandoned(const BackupFacts *facts)
+{
+	const json_t *abandoned = backup_state_get(facts, "abandoned");
+	time_t time = (time_t) number_of(abandoned, "archived_at");
+	char text[LIMIT_TEXT_MAX];
+	struct tm parts;
+
+	if (abandoned == NULL || facts->now > number_of(abandoned, "found_at") + ABANDONED_NOTED_S ||
+		strcmp(text_of(abandoned, "system_id"), facts->view->system_identifier) != 0 ||
+		cluster_is_restored_after(facts->view, (uint32_t) number_of(abandoned, "own_timeline")) ||
+		gmtime_r(&time, &parts) == NULL ||
+		strftime(text, sizeof(text), "%Y-%m-%d %H:%M:%S+00", &parts) == 0)
+		return NULL;
+	return json_pack("{s:O, s:s}", "timeline", json_object_get(abandoned, "timeline"), "until",
+					 text);
+}
+
 /* The state of backups with its "reasons" for the verdict, as a new object; NULL if they are off. */
 json_t *
 backup_summary(const BackupFacts *facts)
@@ -725,7 +747,7 @@ backup_summary(const BackupFacts *facts)
 			verified_at = number_of(note, "verified_at");
 	}
 	return json_pack(
-		"{s:s, s:b, s:o, s:o, s:o, s:o, s:O?, s:O?, s:s, s:s, s:o, s:o, s:o}", "repository",
+		"{s:s, s:b, s:o, s:o, s:o, s:o, s:O?, s:O?, s:s, s:s, s:o, s:o, s:o, s:o*}", "repository",
 		text_of(facts->section, "repository"), "encrypted", backup_is_encrypted(facts->section),
 		"last_backup_at", time_or_null(number_of(backup_newest(facts), "finished_at")),
 		"next_backup_at",
@@ -736,5 +758,6 @@ backup_summary(const BackupFacts *facts)
 		time_or_null(verified_at), "running", backup_running(facts), "failure",
 		backup_state_get(facts, "failure"), "archiving", archiving_state(facts), "role",
 		role_names[backup_role(facts)], "ranges", list_ranges(facts), "restorable_to",
-		time_or_null(restorable_to(facts)), "reasons", list_reasons(facts));
+		time_or_null(restorable_to(facts)), "reasons", list_reasons(facts), "abandoned",
+		describe_abandoned(facts));
 }

@@ -22,6 +22,8 @@
  *                     timeline, highest_timeline, foreign_timelines, is_timeline_shared,
  *                     verification (the time of the last one before it), and
  *                     of the newest backup: label, is_diverged, next_segment, missing
+ *     abandoned       the last segment that a rollback has undone: timeline, archived_at; and
+ *                     found_at, with the cluster's system_id and own_timeline at that time
  *     running         member, type, started_at, percent; valid while that member is the leader
  *     source          the standby that it copies (ctl/backup/backup_standby.c): id, member, port,
  *                     its answer: data_dir, pg_port, config; and after a failure, message

@@ -812,6 +812,16 @@ next_of_stop(Plan *plan)
 		begin_step(plan, "stop", name, 0, json_sprintf("stopping \"%s\"", name));
 }
 
+/* A primary starts as a standby if its data is older than the DCS or the repository shows. */
+static bool
+needs_election(const Plan *plan)
+{
+	const json_t *status = status_of(plan, leader_of(plan));
+
+	return !plan->view->has_leader && has_text(status, "state", "running") &&
+		   has_text(status, "role", "replica");
+}
+
 /* The cluster is resumed when the primary has the leader lock again, so there is no election. */
 static void
 next_of_start(Plan *plan)
@@ -823,7 +833,7 @@ next_of_start(Plan *plan)
 		rolling_end(plan->record, "done", "the members are running and have caught up",
 					plan->facts->wall_ms);
 	else if (!is_leader_next && !plan->facts->settings->is_standby_cluster &&
-			 !is_leader_ready(plan))
+			 !needs_election(plan) && !is_leader_ready(plan))
 		return;
 	else if (name == NULL)
 		begin_step(plan, "resume", NULL, config_version(plan), json_string("resuming the cluster"));

@@ -694,6 +694,12 @@ ha_origin_task_done(HaNode *node, HaTask task)
 	HaOrigin   *origin = &node->origin;
 
 	forget_check(origin);
+	/* the task has started it as a standby instead: supervisor/task/task_boot.c */
+	if (task == HA_TASK_START_PRIMARY && node->postgres.is_former_primary)
+	{
+		origin->knows_past = false;
+		ha_origin_seen(node);
+	}
 	if (task == HA_TASK_START_PRIMARY || task == HA_TASK_START_STANDBY)
 		return;
 	origin->is_uncompared = false;

@@ -22,6 +22,7 @@
 #include "postgres/postgres_dir.h"
 #include "supervisor/operation/agent_runner.h"
 #include "supervisor/backup/archive_hold.h"
+#include "supervisor/backup/backup_driver.h"
 #include "daemon/log.h"
 #include "supervisor/operation/restart_fallback.h"
 #include "supervisor/shared_files.h"
@@ -228,6 +229,9 @@ act_start_task(Supervisor *supervisor, const HaAction *action)
 	request.holds_archive = action->holds_archive;
 	supervisor->holds_archive = action->holds_archive && action->url[0] != '\0';
 	request.is_former_primary = action->is_former_primary;
+	request.is_first_start =
+		(action->task == HA_TASK_START_PRIMARY || action->task == HA_TASK_START_STANDBY) &&
+		!backup_driver_knows_data();
 	if (action->task == HA_TASK_WAL_END)
 		request.start_lsn =
 			atomic_load_explicit(&supervisor->page->flush_lsn, memory_order_acquire);
@@ -393,7 +397,7 @@ act_task_done(void *context, const TaskResult *result)
 		supervisor->written_role = task_role(result->task);
 	ask_program(supervisor);
 	supervisor_end_look_and_tell(&supervisor->end);
-	if (result->task == HA_TASK_START_STANDBY)
+	if (result->task == HA_TASK_START_PRIMARY || result->task == HA_TASK_START_STANDBY)
 		end_archive_hold(supervisor, result->outcome == HA_TASK_OK && supervisor->holds_archive);
 	run_callback(supervisor, result);
 	if (result->task == HA_TASK_WAL_END && result->outcome == HA_TASK_OK)

@@ -35,6 +35,7 @@
 #include "cluster/text.h"
 #include "command/backup_state.h"
 #include "ha/replay.h"
+#include "postgres/backup/boot_record.h"
 #include "worker/replay_blockers.h"
 
 #define TURN_MS		   100
@@ -65,6 +66,22 @@ static struct
 	uint32 highest_timeline; /* 0 = unknown */
 	bool is_foreign;		 /* another cluster archives there */
 } repository;
+
+/* See postgres/backup/boot_record.c. */
+static struct
+{
+	bool is_read;
+	BootRecord record;
+	char last_leader[CLUSTER_NAME_MAX];
+	int64 wanted_ms; /* since then the engine has wanted the archive; 0 = it does not */
+} boot;
+
+typedef enum Rollback
+{
+	ROLLBACK_NONE,
+	ROLLBACK_POSSIBLE, /* the last primary is about to show it */
+	ROLLBACK_CERTAIN,
+} Rollback;
 
 static bool
 is_derived(const char *command)
@@ -258,6 +275,40 @@ look_at_repository(const Worker *worker, uint64 system_identifier)
 	json_decref(state);
 }
 
+/* Is the later WAL in the archive what a rollback of all hosts has undone? */
+static Rollback
+look_at_boot(const Settings *settings, const ClusterView *view, const HaPostgres *now)
+{
+	const Member *last;
+
+	if (!boot.is_read)
+		boot.record = boot_record_read(settings);
+	boot.is_read = true;
+	if (boot.record.timeline == 0 || view == NULL)
+		return ROLLBACK_NONE;
+	if (view->has_leader || boot.last_leader[0] == '\0')
+		strlcpy(boot.last_leader, view->has_leader ? view->leader : view->sync.leader,
+				sizeof(boot.last_leader));
+	last = cluster_find_member(view, boot.last_leader);
+	if (now->is_streaming && view->has_leader && last != NULL && last->role == ROLE_PRIMARY &&
+		last->state == MEMBER_RUNNING && last->timeline >= boot.record.highest_timeline)
+	{
+		boot_record_remove(settings);
+		boot.record = (BootRecord){ 0 };
+	}
+	if (boot_record_shows_rollback(&boot.record, view, now->replayed_lsn))
+		return ROLLBACK_CERTAIN;
+	if (!boot.record.is_overtaken || last == NULL || view->status.optime == 0 ||
+		strcmp(last->name, settings->name) == 0)
+		return ROLLBACK_NONE;
+	if (last->state != MEMBER_RUNNING || last->xlog_location == 0)
+		return ROLLBACK_POSSIBLE;
+	return last->role != ROLE_PRIMARY && last->timeline >= cluster_timeline(view) &&
+				   last->xlog_location >= view->status.optime
+			   ? ROLLBACK_CERTAIN
+			   : ROLLBACK_NONE;
+}
+
 /* Act on the engine's decision, and set archive_replay and archived_timeline.  May raise an ERROR. */
 void
 archive_replay_look(const Worker *worker, HaPostgres *now, int64 now_ms)
@@ -266,10 +317,19 @@ archive_replay_look(const Worker *worker, HaPostgres *now, int64 now_ms)
 	const HaNode *node = host_node(worker->host);
 	bool applies = now->is_in_recovery && is_managed(settings);
 	bool is_wanted = applies && host_is_driving(worker->host) && ha_reads_archive(node);
+	Rollback rollback = now->is_in_recovery && settings != NULL
+							? look_at_boot(settings, host_view(worker->host), now)
+							: ROLLBACK_NONE;
 
+	/* the engine waits for at least ttl, so most of that remains for reading */
+	if (!is_wanted || boot.wanted_ms == 0)
+		boot.wanted_ms = is_wanted ? now_ms : 0;
+	if (rollback == ROLLBACK_CERTAIN ||
+		(rollback == ROLLBACK_POSSIBLE && now_ms < boot.wanted_ms + settings->ttl_ms / 3))
+		is_wanted = false;
 	if (now->is_in_recovery)
 		look_at_repository(worker, now->system_identifier);
-	now->archived_timeline = repository.highest_timeline;
+	now->archived_timeline = Max(repository.highest_timeline, boot.record.highest_timeline);
 	if (settings != NULL && !is_wanted)
 		close_archive(settings);
 	if (settings != NULL && applies && now_ms >= reader.turn_ms)
@@ -283,7 +343,7 @@ archive_replay_look(const Worker *worker, HaPostgres *now, int64 now_ms)
 			cancel_restore_command(replay_startup_pid());
 		reader.was_restoring = is_restoring;
 	}
-	if (!applies || repository.is_foreign)
+	if (!applies || repository.is_foreign || rollback == ROLLBACK_CERTAIN)
 		now->archive_replay = HA_ARCHIVE_UNMANAGED;
 	else if (reader.end_lsn != 0 && reader.end_lsn == now->replayed_lsn)
 		now->archive_replay = HA_ARCHIVE_REPLAYED;

@@ -345,6 +345,14 @@ cause_in_standbys(VerdictReason reason)
 }
 
 static void
+add_to_backup(json_t *fields)
+{
+	if (facts.backup == NULL)
+		facts.backup = json_pack("{s:[]}", "reasons");
+	json_object_update_new(facts.backup, fields);
+}
+
+static void
 cause_reason(VerdictReason reason)
 {
 	if (cause_in_leader(reason) || cause_in_standbys(reason) || cause_in_dcs(reason) ||
@@ -360,11 +368,10 @@ cause_reason(VerdictReason reason)
 	}
 	/* the verdict only passes these on from command/backup_state.c */
 	else if (reason >= REASON_ARCHIVE_OFF && reason <= REASON_CLUSTER_ISOLATED)
-	{
-		json_decref(facts.backup);
-		facts.backup = json_pack("{s:[{s:s, s:s}]}", "reasons", "code", verdict_code(reason),
-								 "message", "backups");
-	}
+		add_to_backup(json_pack("{s:[{s:s, s:s}]}", "reasons", "code", verdict_code(reason),
+								"message", "backups"));
+	else if (reason == REASON_ROLLED_BACK)
+		add_to_backup(json_pack("{s:{s:i, s:s}}", "abandoned", "timeline", 1, "until", "noon"));
 	else if (reason != REASON_PAUSED)
 		fail_msg("this test has no state for the reason %s", verdict_code(reason));
 }

@@ -440,10 +440,10 @@ run_backup(BackupAgent *agent, const char *type)
 static bool
 begin_repository(BackupAgent *agent)
 {
-	static const char *const names[] = { "system_id",	"backups",	"omitted",	   "notes",
-										 "running",		"failure",	"members",	   "role",
-										 "other_owner", "found",	"expiry",	   "archive",
-										 "source",		"first_at", "verification" };
+	static const char *const names[] = { "system_id",	"backups",	"omitted",		"notes",
+										 "running",		"failure",	"members",		"role",
+										 "other_owner", "found",	"expiry",		"archive",
+										 "source",		"first_at", "verification", "abandoned" };
 	json_t *patch = json_pack("{s:s}", "repository", backup_repository(&agent->settings));
 
 	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)

@@ -36,6 +36,7 @@
 #include "ctl/store_update.h"
 #include "postgres/backup/backup_catalog.h"
 #include "ctl/backup/backup_isolation.h"
+#include "postgres/backup/boot_record.h"
 #include "postgres/backup/repository_owner.h"
 
 #define RENEWALS_OF_LIVE_OWNER 2
@@ -244,15 +245,16 @@ write_record(BackupAgent *agent, const json_t *record, json_t *found)
 	const BackupFacts *facts = &agent->session->facts;
 	const Member *leader = backup_leader(facts);
 	json_t *site = load_site(agent);
-	json_t *next = json_pack(
-		"{s:o, s:s, s:I, s:I, s:I, s:O*, s:O*, s:O*, s:O, s:o, s:o}", "members",
-		list_members(agent), "writer", agent->settings.conn_url, "serial",
-		(json_int_t) number_of(record, "serial") + 1, "timeout",
-		(json_int_t) backup_seconds(facts->section, "owner_timeout"), "timeline",
-		(json_int_t) (leader != NULL ? leader->timeline : 0), "foreign_timelines",
-		json_object_get(backup_archive(facts), "foreign_timelines"), "site",
-		json_object_get(site, "site"), "term", json_object_get(site, "term"), "found", found,
-		"retention", backup_retention_of(facts->section), "notes", merge_results(facts, record));
+	json_t *next =
+		json_pack("{s:o, s:s, s:I, s:I, s:I, s:O*, s:O*, s:O*, s:O, s:o, s:o, s:o*}", "members",
+				  list_members(agent), "writer", agent->settings.conn_url, "serial",
+				  (json_int_t) number_of(record, "serial") + 1, "timeout",
+				  (json_int_t) backup_seconds(facts->section, "owner_timeout"), "timeline",
+				  (json_int_t) (leader != NULL ? leader->timeline : 0), "foreign_timelines",
+				  json_object_get(backup_archive(facts), "foreign_timelines"), "site",
+				  json_object_get(site, "site"), "term", json_object_get(site, "term"), "found",
+				  found, "retention", backup_retention_of(facts->section), "notes",
+				  merge_results(facts, record), "position", boot_record_stamp(facts->view));
 	char *text = json_dumps(next, JSON_INDENT(2));
 	char path[PATH_MAX];
 	bool ok;

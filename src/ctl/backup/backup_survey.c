@@ -16,9 +16,11 @@
 #include "base/clock.h"
 #include "base/file.h"
 #include "cluster/fields.h"
+#include "cluster/restored.h"
 #include "cluster/text.h"
 #include "ctl/local_server.h"
 #include "postgres/backup/backup_catalog.h"
+#include "postgres/backup/boot_record.h"
 
 #define LISTING_TIMEOUT_MS 900000
 #define HISTORY_SIZE_MAX   (16 << 20)
@@ -37,6 +39,7 @@ typedef struct Survey
 	char own_path[PATH_MAX]; /* of that file */
 	uint64_t n_archived;	 /* segments with a lower number were reported as archived */
 	BackupCatalog catalog;
+	ListedSegment abandoned; /* see find_abandoned(); timeline 0 = none */
 
 	/* The archive that is being read.  A stanza has one for each major upgrade. */
 	char id[32];
@@ -321,6 +324,47 @@ note_timelines(const Survey *survey, json_t *result)
 						   json_pack("{s:s, s:I}", "id", survey->id, "highest_timeline", highest));
 }
 
+/*
+ * If this member was promoted straight after its boot, find the last segment that continues the
+ * data of that time and is not in its history.  A restore abandons WAL on purpose.
+ */
+static void
+find_abandoned(Survey *survey)
+{
+	uint32_t booted = boot_record_read(&survey->agent->settings).timeline;
+	const Lineage *own = &survey->own;
+
+	if (booted == 0 || own->count == 0 || restored_timeline(&own->entries[own->count - 1]) != 0)
+		return;
+	for (size_t i = 0; i < survey->listing.count; i++)
+	{
+		const ListedSegment *segment = &survey->listing.segments[i];
+
+		if (segment->timeline >= booted && segment->timeline < own->timeline &&
+			segment->timeline >= own->entries[own->count - 1].timeline &&
+			!lineage_contains(own, segment->timeline,
+							  (segment->number + 1) * survey->listing.segment_size))
+			survey->abandoned = *segment;
+	}
+}
+
+/* The boot record is kept until the DCS has the result. */
+static void
+record_abandoned(const Survey *survey)
+{
+	BackupSession *session = survey->agent->session;
+	const ListedSegment *last = &survey->abandoned;
+
+	if (last->timeline == 0 ||
+		backup_patch(session, json_pack("{s:{s:I, s:I, s:I, s:s, s:I}}", "abandoned", "timeline",
+										(json_int_t) last->timeline, "archived_at",
+										(json_int_t) last->archived_at, "found_at",
+										(json_int_t) session->facts.now, "system_id",
+										session->facts.view->system_identifier, "own_timeline",
+										(json_int_t) survey->own.timeline)))
+		boot_record_remove(&survey->agent->settings);
+}
+
 static bool
 survey_database(Survey *survey, const json_t *info, const json_t *database, json_t *notes,
 				json_t *result, Error *error)
@@ -349,9 +393,11 @@ survey_database(Survey *survey, const json_t *info, const json_t *database, json
 			!examine_backup(survey, backup, json_object_get(notes, label), error))
 			return false;
 	}
-	if (survey->is_current)
-		note_timelines(survey, result);
-	return !survey->is_current || check_own_history(survey, result, error);
+	if (!survey->is_current)
+		return true;
+	note_timelines(survey, result);
+	find_abandoned(survey);
+	return check_own_history(survey, result, error);
 }
 
 static bool
@@ -394,6 +440,7 @@ survey_stanza(Survey *survey, const json_t *info, json_t *patch, Error *error)
 			ctl_fail("the backup repository lacks WAL segment %s: a new backup is needed", missing);
 		json_object_update_recursive(json_object_get(patch, "notes"), notes);
 		json_object_set(patch, "archive", result);
+		record_abandoned(survey);
 	}
 	backup_catalog_free(&survey->catalog);
 	survey->catalog = (BackupCatalog){ 0 };

@@ -74,6 +74,7 @@ print_summary(const BackupFacts *facts)
 	json_int_t omitted = json_integer_value(backup_state_get(facts, "omitted"));
 	const json_t *note =
 		json_object_get(backup_state_get(facts, "notes"), text_of(backup_newest(facts), "label"));
+	const json_t *check = json_object_get(backup_state_get(facts, "members"), facts->view->leader);
 	char time[BACKUP_TIME_TEXT_MAX];
 	char end[BACKUP_TIME_TEXT_MAX];
 	const json_t *range;
@@ -85,7 +86,9 @@ print_summary(const BackupFacts *facts)
 	print_faults(facts);
 	json_array_foreach(json_object_get(summary, "ranges"), i, range)
 	{
-		printf(" Restorable: %s to %s (PostgreSQL %s, timeline %lld)\n",
+		printf(" %s: %s to %s (PostgreSQL %s, timeline %lld)\n",
+			   text_of(check, "message")[0] == '\0' ? "Restorable"
+													: "Last seen, before the problem below",
 			   backup_time_text(range, "from", time), backup_time_text(range, "to", end),
 			   text_of(range, "version"), (long long) number_of(range, "timeline"));
 	}

@@ -19,6 +19,10 @@
  * It reads the file for each segment, and so needs neither the supervisor nor the DCS.  While the
  * repository is unreadable, the last result applies, so that archive-push-queue-max has effect.
  * repo-get exits with 1 if the file is missing.
+ *
+ * archive-push exits with 45 if the archive has the file with other contents.  For a partial segment
+ * that happens when two promotions leave a timeline there, as after a rollback to snapshots.  No
+ * recovery reads it, and the new timeline's first segment has its WAL, so it must not block the rest.
  */
 static const char gate_script[] =
 	"here=${0%/*}\n"
@@ -35,6 +39,7 @@ static const char gate_script[] =
 	"  exit 1 ;;\n"
 	"*) test -e \"$permit\" || exit 1 ;;\n"
 	"esac\n"
+	"case $* in *.partial) \"$@\" || test $? = 45; exit ;; esac\n"
 	"exec \"$@\"\n";
 
 /*

@@ -10,6 +10,7 @@
  *     serial              changes with each renewal
  *     timeout             seconds without a renewal after which another cluster may take over
  *     timeline            of the owner; 0 = unknown
+ *     position            in the DCS: system_id, timeline and lsn; see boot_record.c
  *     foreign_timelines   higher ones in the archive, which a restore must not follow
  *     site, term          with two sites, as in the DCS key "site"
  *     found               full backups that the owner did not take, and may not expire

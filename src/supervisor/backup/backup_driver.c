@@ -31,6 +31,7 @@
 #include "command/restore_points.h"
 #include "command/rolling.h"
 #include "daemon/log.h"
+#include "postgres/backup/boot_record.h"
 #include "postgres/backup/pgbackrest.h"
 #include "supervisor/backup/backup_inherit.h"
 #include "supervisor/sql_commands.h"
@@ -68,6 +69,7 @@ static struct
 	Job point;
 
 	int64_t stalled_ms; /* since then it could stream, but does not; 0 = not so */
+	bool knows_data;
 } driver;
 
 static BackupFacts
@@ -130,6 +132,21 @@ make_file(const Settings *settings, const char *name)
 		close(fd);
 }
 
+/* Has the data directory run, or been made or repaired, under this supervisor? */
+bool
+backup_driver_knows_data(void)
+{
+	return driver.knows_data;
+}
+
+static bool
+is_rolled_back(const Settings *settings, const ClusterView *view, const Member *self)
+{
+	BootRecord record = boot_record_read(settings);
+
+	return boot_record_shows_rollback(&record, view, self != NULL ? self->xlog_location : 0);
+}
+
 /* Invariant (3).  The key of a dead leader is gone before twice ttl has passed. */
 static void
 control_archive_access(const Supervisor *supervisor, const ClusterView *view)
@@ -158,7 +175,8 @@ control_archive_access(const Supervisor *supervisor, const ClusterView *view)
 		!is_current &&
 		(task == HA_TASK_REWIND || settings->tags.nostream ||
 		 (driver.stalled_ms != 0 && clock_now_ms() > driver.stalled_ms + 2 * settings->ttl_ms) ||
-		 has_file(settings, BACKUP_CLONED));
+		 has_file(settings, BACKUP_CLONED)) &&
+		!is_rolled_back(settings, view, self);
 	if (is_current && has_file(settings, BACKUP_CLONED))
 		(void) unlink(backup_path(settings, BACKUP_CLONED, path));
 	if (is_wanted == has_file(settings, BACKUP_READ_ARCHIVE))
@@ -340,8 +358,11 @@ backup_driver_turn(Supervisor *supervisor)
 {
 	const Settings *settings = host_settings(supervisor->host);
 	const ClusterView *view;
+	HaTask task = task_running(supervisor->tasks);
 	BackupFacts facts;
 
+	driver.knows_data = driver.knows_data || task == HA_TASK_INITDB || task == HA_TASK_BASEBACKUP ||
+						task == HA_TASK_REWIND || postmaster_accepts(supervisor->postmaster);
 	backup_inherit_turn(supervisor);
 	view = host_view(supervisor->host);
 	if (backup_is_enabled(settings))

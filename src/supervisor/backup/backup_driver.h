@@ -7,12 +7,15 @@
 #ifndef PATRONI_SUPERVISOR_BACKUP_DRIVER_H
 #define PATRONI_SUPERVISOR_BACKUP_DRIVER_H
 
+#include <stdbool.h>
+
 #include <jansson.h>
 
 struct Supervisor;
 
 extern void backup_driver_configure(void);
 extern void backup_driver_turn(struct Supervisor *supervisor);
+extern bool backup_driver_knows_data(void);
 extern json_t *backup_driver_summary(const struct Supervisor *supervisor);
 extern json_t *backup_driver_rows(const struct Supervisor *supervisor);
 extern json_t *backup_driver_overview(const struct Supervisor *supervisor);

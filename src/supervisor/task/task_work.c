@@ -39,6 +39,7 @@
 #include "postgres/unused_history.h"
 #include "supervisor/backup/archive_hold.h"
 #include "postgres/data_files.h"
+#include "supervisor/task/task_boot.h"
 #include "supervisor/task/task_discard.h"
 
 int
@@ -309,6 +310,8 @@ void
 task_work(const TaskRequest *request, const Settings *settings, char *const *postmaster_arguments)
 {
 	static TaskWork work;
+	static TaskRequest as_standby;
+	uint32_t timeline;
 
 	work.request = request;
 	work.settings = settings;
@@ -323,7 +326,15 @@ task_work(const TaskRequest *request, const Settings *settings, char *const *pos
 		prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0);
 	refuse_manual_recovery(&work);
 	restrict_data_directory(settings->data_dir);
-	switch (request->task)
+	if (request->is_first_start && (timeline = task_boot_compare(&work)) != 0)
+	{
+		as_standby = *request;
+		as_standby.task = HA_TASK_START_STANDBY;
+		as_standby.is_former_primary = true;
+		as_standby.timeline = timeline;
+		work.request = &as_standby;
+	}
+	switch (work.request->task)
 	{
 		case HA_TASK_INITDB:
 			task_initdb(&work);
