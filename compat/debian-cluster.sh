@@ -20,6 +20,9 @@ create() { pg_createcluster --start-conf=manual --datadir="$data" "$major" "$nam
 
 if [ "$major" = "$scope" ] || [ -z "$data" ]; then fail '--scope=VERSION-NAME and --datadir are required'; fi
 if [ "${0##*/}" = pg_createcluster_patroni ]; then
+	# On new hosts after a major upgrade, only the data directory has the present version in its name.
+	parent=${data%/*}
+	[ ! -e "/usr/lib/postgresql/${parent##*/}/bin/initdb" ] || major=${parent##*/}
 	create
 	exit
 fi

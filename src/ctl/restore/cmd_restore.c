@@ -22,6 +22,7 @@
 #include "ctl/agent.h"
 #include "ctl/backup/backup.h"
 #include "ctl/site/site_operation.h"
+#include "ctl/site/witness.h"
 #include "ctl/store_update.h"
 #include "postgres/backup/backup_catalog.h"
 #include "postgres/data_owner.h"
@@ -628,6 +629,21 @@ write_records(Ctl *ctl, const RestorePart *parts, int count, json_t *common)
 	return status;
 }
 
+/* New hosts that have the file of one of two sites wait for the site lease, and never run initdb. */
+static bool
+admit_sites(const Ctl *ctl, const CtlGroup *group, json_t *fields)
+{
+	Error error;
+
+	if (group->config != NULL || !witness_is_configured(ctl))
+		return site_command_admit(ctl, group, "restore", SITE_NEED_REPORT, fields);
+	error_clear(&error);
+	error_set(&error, "cannot restore: this is one of two sites, and it is not initialized");
+	error_hint(&error, "To restore on new hosts, remove the section \"multisite\" from the "
+					   "configuration file of each new host, and restart its supervisor.");
+	return ctl_report(&error);
+}
+
 /* "options" is what all plans begin with. */
 static int
 begin(Ctl *ctl, const CtlCluster *cluster, json_t *options)
@@ -635,7 +651,7 @@ begin(Ctl *ctl, const CtlCluster *cluster, json_t *options)
 	RestorePart *parts = calloc((size_t) cluster->n_groups, sizeof(RestorePart));
 	json_t *common = json_pack("{}");
 	bool ok = (parts != NULL || ctl_refuse("out of memory")) &&
-			  site_command_admit(ctl, &cluster->groups[0], "restore", SITE_NEED_REPORT, common);
+			  admit_sites(ctl, &cluster->groups[0], common);
 	time_t now = time(NULL);
 	struct tm utc;
 	char suffix[64];

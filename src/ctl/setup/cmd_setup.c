@@ -1038,6 +1038,26 @@ has_preloaded_libraries(const Setup *setup, bool is_new)
 		   refuse_if(is_new && setup->ctl->values[OPTION_PRELOAD] != NULL, &error);
 }
 
+/*
+ * A member ignores the section "citus" without a group, as Patroni does.  The hosts of all groups
+ * would then form one plain cluster.  A cluster that runs that way already only gets a warning.
+ */
+static bool
+has_citus_group(const Setup *setup)
+{
+	Error error;
+
+	if (setup->is_witness || json_object_size(json_object_get(setup->document, "citus")) == 0 ||
+		document_get(setup->document, "citus.group") != NULL)
+		return true;
+	error_clear(&error);
+	error_set(&error, "%s has the section \"citus\", but no Citus group for this host", setup->path);
+	error_hint(&error, "List this host's address with its group under \"nodes\", or set "
+					   "citus.group.");
+	return refuse_if(!setup->is_added && !setup_directory_has_contents(setup->settings.data_dir),
+					 &error);
+}
+
 /* The name of a given option, from "first" on, that describes a new cluster; NULL: there is none. */
 static const char *
 find_creating_option(const Ctl *ctl, OptionId first)
@@ -1064,7 +1084,7 @@ set_up(Setup *setup)
 		(is_new && !create_files(setup)))
 		return false;
 	if (!read_file(setup) || (is_new && !markers_allow_cluster(setup)) ||
-		!has_preloaded_libraries(setup, is_new))
+		!has_citus_group(setup) || !has_preloaded_libraries(setup, is_new))
 	{
 		if (is_new)
 			unlink(setup->path);
