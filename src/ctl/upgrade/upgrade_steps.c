@@ -364,6 +364,15 @@ start_primary(void *context)
 	result = await_service(up);
 	if (result == STEP_DONE)
 		result = site_step_confirm(&up->loop);
+
+	/*
+	 * The leader key can exist before the worker knows that it holds the lock, and a resume would
+	 * then close the fence.  Only a member that knows it records the pause (ha/pause.c).
+	 */
+	if (result == STEP_DONE && leads(up) && agent_is_paused(&up->agent) &&
+		!upgrade_is_overdue(up) &&
+		strcmp(view_of(up)->status.paused_leader, up->agent.settings.name) != 0)
+		return waits(up, "the primary has not confirmed the leader lock");
 	if (result == STEP_DONE && awaits_standbys(up))
 		result = await(up,
 					   "SELECT EXISTS (SELECT FROM pg_stat_replication WHERE sync_state IN "
