@@ -279,6 +279,11 @@ prepare_back(const Request *request)
 		return false;
 	if (keep == NULL)
 		keep = text_of(upgrade, "keep");
+	if (keep[0] == '\0' && has_sites(request))
+		return refuse("no standby was kept on the old version in this site",
+					  "If the other site has one, run \"patroni_ctl site-switchover\" and repeat "
+					  "this command there. Otherwise name a standby that has not been converted "
+					  "with --keep, or restore a backup.");
 	if (upgrade == NULL || keep[0] == '\0')
 		return refuse("no standby was kept on the old version",
 					  "Name one that has not been converted with --keep, or restore a backup.");
