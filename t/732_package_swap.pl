@@ -5,6 +5,7 @@
 use strict;
 use warnings;
 
+use DebianPatroni;
 use Hosts;
 use PatroniCluster;
 use Test::More;
@@ -12,7 +13,7 @@ use Test::More;
 my $obstacle = Hosts::obstacle();
 
 plan skip_all => "this test needs hosts with systemd: $obstacle" if $obstacle;
-plan skip_all => "Debian's package of Patroni 3 is not installed" if (PatroniCluster::run_command([qw(dpkg-query -W patroni)]))[1] !~ /\t3[.]/;
+plan skip_all => DebianPatroni::obstacle() if DebianPatroni::obstacle();
 
 my $hosts = Hosts->new;
 my $major = Hosts::major();
@@ -20,7 +21,7 @@ my $scope = "$major-swap";
 my %unit = (1 => "patroni\@$scope", 2 => 'patroni');
 my %file = (1 => "/etc/patroni/$scope.yml", 2 => '/etc/patroni/config.yml');
 my $address = '10.0.0.100';
-my $apt = 'DEBIAN_FRONTEND=noninteractive apt-get -y -o DPkg::Options::=--force-confmiss';
+my $apt = DebianPatroni::APT;
 
 sub run_on { my (@arguments) = @_; return join ' ', $hosts->try_on(@arguments); }
 sub sql_on { my ($host, $sql) = @_; return run_on($host, 'cd /; runuser -u postgres -- psql -XAtq -p 5432', input => $sql); }
@@ -66,14 +67,11 @@ sub swap
 	return soon("and runs $program", qr{^0 /usr/bin/$program}, sub { run_on($host, "readlink /proc/\$(systemctl show -P MainPID $unit{$host})/exe") });
 }
 
-my ($status, $out, $err) = PatroniCluster::run_command([ 'test/tools/staged_packages.sh', "$hosts->{directory}/image", $major, "$hosts->{directory}/image/usr/repository" ]);
-
-BAIL_OUT("no packages: $out $err") if $status != 0;
+DebianPatroni::build_repository($hosts);
 for my $host (1, 2)
 {
 	$hosts->boot($host);
-	mkdir $hosts->path($host, '/var/lib/dpkg/info');
-	system('cp', glob('/var/lib/dpkg/info/{format,*.list,patroni.p*,patroni.conffiles}'), $hosts->path($host, '/var/lib/dpkg/info')) == 0 or BAIL_OUT('no copy of the files of dpkg');
+	DebianPatroni::install($hosts, $host);
 	$hosts->on($host, 'install /dev/stdin /usr/local/bin/move-address', input => <<"END_OF_TEXT");
 #!/bin/sh
 case "\$1 \$2" in
@@ -83,15 +81,10 @@ esac
 END_OF_TEXT
 	$hosts->on($host, <<"END_OF_TEXT");
 set -e
-rm -rf /usr/bin/patroni_[sc]* /usr/lib/postgresql/$major/lib/patroni_* /usr/sbin/policy-rc.d /etc/apt/sources.list.d/* /etc/apt/apt.conf.d/*
-mkdir -p /var/lib/dpkg/updates /var/lib/apt/lists/partial /var/cache/apt/archives/partial /var/log/apt /etc/systemd/system/service.d
-echo 'deb [trusted=yes] file:/usr/repository ./' > /etc/apt/sources.list
-apt-get -q update
-$apt install --reinstall patroni
+mkdir -p /etc/systemd/system/service.d
 printf '[Service]\\nAmbientCapabilities=CAP_NET_ADMIN\\n' > /etc/systemd/system/service.d/address.conf
 systemctl daemon-reload
 printf 'etcd3:\\n  host: 10.0.0.1:2379\\n' > /etc/patroni/dcs.yml
-chown postgres /etc/postgresql
 pg_createconfig_patroni --hostip=10.0.0.$host --network=10.0.0.0/24 $major swap
 [ $file{$host} = $file{1} ] || mv $file{1} $file{$host}
 END_OF_TEXT

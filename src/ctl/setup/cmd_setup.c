@@ -1051,7 +1051,8 @@ has_citus_group(const Setup *setup)
 		document_get(setup->document, "citus.group") != NULL)
 		return true;
 	error_clear(&error);
-	error_set(&error, "%s has the section \"citus\", but no Citus group for this host", setup->path);
+	error_set(&error, "%s has the section \"citus\", but no Citus group for this host",
+			  setup->path);
 	error_hint(&error, "List this host's address with its group under \"nodes\", or set "
 					   "citus.group.");
 	return refuse_if(!setup->is_added && !setup_directory_has_contents(setup->settings.data_dir),
@@ -1083,8 +1084,8 @@ set_up(Setup *setup)
 	if (!existing_options_fit(ctl) || !setup_extensions_options_fit(ctl) || !name_files(setup) ||
 		(is_new && !create_files(setup)))
 		return false;
-	if (!read_file(setup) || (is_new && !markers_allow_cluster(setup)) ||
-		!has_citus_group(setup) || !has_preloaded_libraries(setup, is_new))
+	if (!read_file(setup) || (is_new && !markers_allow_cluster(setup)) || !has_citus_group(setup) ||
+		!has_preloaded_libraries(setup, is_new))
 	{
 		if (is_new)
 			unlink(setup->path);

@@ -109,11 +109,12 @@ sub soon
 	return $self->wait_for($what, sub { my ($seen) = @_; ($$seen = join ' ', $self->try_on(@command)) =~ $pattern });
 }
 
+# Wait until a query returns true in the database "postgres", which has the extension.
 sub wait_for_sql
 {
 	my ($self, $place, $sql) = @_;
 
-	return $self->soon("on $place: $sql", qr/\A0 t\b/, $place, $self->sql_command, input => $sql);
+	return $self->soon("on $place: $sql", qr/\A0 t\b/, $place, $self->sql_command . ' -d postgres', input => $sql);
 }
 
 # Wait until one of these members is a leader.

@@ -270,6 +270,7 @@ sub archive_everything
 
 sub primaries { my ($self) = @_; return $self->primary; }
 sub restored_nodes { my ($self) = @_; return $self->nodes; }
+sub wait_for_empty_cluster { my ($self) = @_; return $self->wait_until_running; }
 sub restore_target { return '--latest'; }
 
 # Edit the saved configuration in $_ for one of the new hosts, as step 1 of the procedure says.
@@ -277,6 +278,7 @@ sub edit_for_new_host
 {
 	my ($self, $host, @all) = @_;
 
+	s/^(?:name|  connect_address|  self_addr|  attach_only):.*\n//mg;
 	return s/^members:.*\n(?: *- .*\n)*/'members: [' . $self->addresses(@all) . "]\n"/me;
 }
 
@@ -300,7 +302,7 @@ sub new_hosts
 		$self->on($host, $self->manual($section, 'patroni_ctl setup') . $self->setup_options($host));
 		$self->start_own_unit($host);
 	}
-	$self->wait_until_running;
+	$self->wait_for_empty_cluster;
 	$self->on($self->{groups}[0][0], $self->manual($section, 'patroni_ctl restore', '--latest' => $target) . ' --force', prints => qr/Success: the cluster is restored/);
 	return $self->resume_on_new_hosts;
 }

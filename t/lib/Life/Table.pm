@@ -28,12 +28,29 @@ my @STEPS = (
 );
 
 # A step is the method of its name.  If a kind names another way for it, the method is STEP_WAY, which first checks any
-# refusal of the usual command.  The way "untested" has no method.
-my %WAYS = (by_hand => 'By hand', in_source => 'Source', by_platform => 'Platform', untested => 'Not tested');
+# refusal of the usual command.
+my %WAYS = (by_hand => 'By hand', in_source => 'Source', by_platform => 'Platform');
 
 my @KINDS = (
+	setup => { title => '`setup`', class => 'Setup' },
 	witness => { title => 'Witness node', class => 'Witness' },
+	attached => { title => 'Attached', class => 'Attached', proxy => 'by_hand' },
+	migrated => { title => 'Migrated', class => 'Migrated', proxy => 'by_hand' },
 	etcd2 => { title => 'etcd 2', class => 'External', proxy => 'by_hand' },
+	consul => { title => 'Consul', class => 'External', proxy => 'by_hand' },
+	zookeeper => { title => 'ZooKeeper', class => 'External', proxy => 'by_hand' },
+	standby => { title => 'Standby cluster', class => 'Standby', proxy => 'by_hand',
+		map { $_ => 'in_source' } qw(backups dropped_table restore passwords upgrade new_hosts) },
+	sites => { title => 'Two sites', class => 'Sites', passwords => 'by_hand' },
+	citus => { title => 'Citus', class => 'Citus', passwords => 'by_hand' },
+);
+
+# The test runs these steps too, but the manual does not claim them until they have passed.
+my %UNTESTED = (
+	setup => [ pairkeys @STEPS ],
+	consul => [ pairkeys @STEPS ],
+	citus => [ pairkeys @STEPS ],
+	standby => ['upgrade'],
 );
 my %STEPS = @STEPS;
 my %KINDS = @KINDS;
@@ -52,14 +69,23 @@ sub class_of
 	return "Life::$name";
 }
 
-# The {title, method} of the named steps, by default of all that are tested.
+# The {title, method} of the named steps, by default of all.
 sub steps_of
 {
 	my ($kind, @names) = @_;
 	my $ways = entry_of($kind);
 
-	@names = grep { ($ways->{$_} // '') ne 'untested' } pairkeys @STEPS unless @names;
-	return map { { title => $STEPS{$_} // croak("unknown step \"$_\""), method => join('_', $_, $ways->{$_} // ()) =~ s/_untested$//r } } @names;
+	@names = pairkeys @STEPS unless @names;
+	return map { { title => $STEPS{$_} // croak("unknown step \"$_\""), method => join('_', $_, $ways->{$_} // ()) } } @names;
+}
+
+sub cell
+{
+	my ($kind, $step) = @_;
+	my $way = $KINDS{$kind}{$step};
+
+	return 'Not tested' if grep { $_ eq $step } @{ $UNTESTED{$kind} // [] };
+	return $way ? $WAYS{$way} : 'Yes';
 }
 
 # The table as docs/reference/limits.md has it.
@@ -70,7 +96,7 @@ sub markdown
 
 	for my $step (pairkeys @STEPS)
 	{
-		$text .= join(' | ', "| $STEPS{$step}", map { $_->{$step} ? $WAYS{ $_->{$step} } : 'Yes' } @kinds) . " |\n";
+		$text .= join(' | ', "| $STEPS{$step}", map { cell($_, $step) } kinds()) . " |\n";
 	}
 	return $text;
 }
