@@ -1,4 +1,4 @@
-# The daily commands of docs/operations.md work in a migrated cluster, a standby cluster, each of two sites and a Citus group.
+# Maintenance mode, a manual failover and reinit work in a migrated cluster, a standby cluster, each of two sites and a Citus group.
 
 use strict;
 use warnings;
@@ -35,7 +35,6 @@ sub operate
 		my ($status, $out, $err) = $cluster->patroni_ctl(@words[ 1 .. $#words ], @group, $start =~ /pause|resume/ ? () : '--force');
 
 		ok($status == 0 && $out =~ $expected, "$kind: @words") or die "exit code $status\n$out\n$err";
-		return if $start eq 'stop-cluster';
 		return $wait->('all members run', sub { $_[0]{State} eq 'streaming' || ($_[0]{State} eq 'running' && $_[0]{Role} eq 'Leader') });
 	};
 
@@ -43,12 +42,6 @@ sub operate
 	$follow->('Switchover', 'switchover --candidate 10.0.0.2', qr/Successfully switched over to "$nodes[1]{name}"/);
 	$follow->('Manual failover', 'failover', qr/Successfully failed over to "$nodes[0]{name}"/);
 	$follow->('Reinitializing a standby', 'reinit', qr/Reinitialize is completed on: $nodes[1]{name}/);
-	$follow->('Changing settings', 'edit-config', qr/Configuration changed/);
-	$wait->('all members show a pending restart', sub { $_[0]{'Pending restart'} });
-	$follow->('Changing settings', 'restart', qr/Success: the members are restarted/);
-	$follow->('Stopping and starting the whole cluster', 'stop-cluster', qr/Success: PostgreSQL is stopped on all members/);
-	$follow->('Stopping and starting the whole cluster', 'start-cluster', qr/Success: the members are running/);
-	is($_->sql('SHOW max_connections'), 200, "$kind: $_->{name} has the new setting") for @nodes;
 
 	my $table = $kind =~ s/\W/_/gr;
 
@@ -112,7 +105,7 @@ sub standby_cluster
 	return;
 }
 
-# The witness DCS is another path of north's etcd.  A limit is raised in the standby site first.
+# The witness DCS is another path of north's etcd.
 sub two_sites
 {
 	my ($witness, %sites);

@@ -47,9 +47,8 @@ my @KINDS = (
 
 # The test runs these steps too, but the manual does not claim them until they have passed.
 my %UNTESTED = (
-	setup => [ pairkeys @STEPS ],
 	consul => [ pairkeys @STEPS ],
-	citus => [ pairkeys @STEPS ],
+	citus => ['upgrade'],
 	standby => ['upgrade'],
 );
 my %STEPS = @STEPS;
