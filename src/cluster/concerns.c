@@ -90,7 +90,7 @@ const ConcernKind concern_kinds[CONCERN_COUNT] = {
 	[CONCERN_SLOT_UNUSED] = { "slot_unused", CONCERN_IS_NOTE,
 							  "Start its consumer, or drop the slot if it is not needed." },
 	[CONCERN_CITUS_DATA_MISSING] = { "citus_data_missing", CONCERN_IS_QUOTED,
-									 "Start the lost group's nodes with their data, or restore the "
+									 "Run patroni_ctl check. If the group is lost, restore the "
 									 "cluster: patroni_ctl restore --name POINT. See "
 									 "docs/citus.md." },
 	[CONCERN_LAST_ERROR] = { "last_error", CONCERN_IS_QUOTED, "" },

@@ -16,8 +16,9 @@
  *  (2) Moving a primary row waits for no other group to be running.
  *  (3) A row that agrees with the DCS is not changed, and neither is a row of
  *      a group that the DCS does not have.
- *  (4) A primary row is given only to a server that has the group's data.
- *      Despite (3), it is taken from one that is known to be empty.
+ *  (4) A server is checked before it gets a primary row.  Despite (3), the row is
+ *      taken from one that is empty.  A failed check does not prevent a failover,
+ *      because clients may reach a server that the superuser cannot.
  *-------------------------------------------------------------------------
  */
 #include "ha/citus_plan.h"
@@ -44,6 +45,7 @@ citus_identity_text(CitusIdentity identity)
 {
 	static const char *const texts[] = {
 		[CITUS_IS_UNCHECKED] = "the coordinator has not been able to check its data yet",
+		[CITUS_IS_UNREACHABLE] = "the coordinator cannot query its primary",
 		[CITUS_IS_EMPTY] = "its primary is a new server without the group's shards",
 		[CITUS_IS_MISSING] = "it is in pg_dist_node but not in the DCS, and does not respond",
 		[CITUS_HAS_UNKNOWN_SHARDS] = "it has shards that the coordinator does not know",
@@ -265,7 +267,8 @@ plan_primary(const CitusState *state, const CitusWanted *wanted, const CitusNode
 				 "the primary of group %d is %s:%d, but pg_dist_node has %s:%d", wanted->group,
 				 wanted->primary.host, wanted->primary.port, row->address.host, row->address.port);
 
-	if (wanted->identity != CITUS_IS_EXPECTED)
+	if (wanted->identity != CITUS_IS_EXPECTED &&
+		!(wanted->identity == CITUS_IS_UNREACHABLE && row != NULL && !is_withdrawn(row)))
 		plan->waits = citus_identity_text(wanted->identity);
 	else if (other != NULL && !may_displace(state, other, wanted->group))
 		plan->waits = "a row of another group has that address";

@@ -31,6 +31,7 @@ typedef enum CitusIdentity
 {
 	CITUS_IS_EXPECTED,
 	CITUS_IS_UNCHECKED,
+	CITUS_IS_UNREACHABLE,	  /* the check has failed */
 	CITUS_IS_EMPTY,			  /* the group should have shards, but this server was never added */
 	CITUS_IS_MISSING,		  /* the DCS lacks the group, and its address does not respond */
 	CITUS_HAS_UNKNOWN_SHARDS, /* it is not in pg_dist_node; adding it would erase its metadata */

@@ -454,6 +454,10 @@ test_only_the_real_server_gets_the_row(void **unused)
 	citus_plan_group(&state, &groups[1], &plan);
 	assert_int_equal(plan.n_steps, 0);
 
+	groups[1].identity = CITUS_IS_UNREACHABLE;
+	citus_plan_group(&state, &groups[1], &plan);
+	assert_true(plan.moves_primary);
+
 	/* an empty server at the old address loses the row, and the route through its pooler */
 	row->address = address(1);
 	groups[1].identity = CITUS_IS_EMPTY;

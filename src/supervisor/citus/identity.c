@@ -25,20 +25,22 @@
 #define DOING		 "check the data of a group"
 #define RETRY_MS	 1000 /* without an answer */
 #define ASK_AGAIN_MS 5000
+#define FAILURES_MAX 15 /* after so many, an unreachable server is reported */
 
 /*
  * Each of these returns a statement for the other server, which yields true if all is well, or no row
  * if there is nothing to ask.  The other session has the database's search_path.
  *
  * pg_dist_local_group is no evidence, because Citus writes it to whatever server pg_dist_node names
- * (SyncNodeMetadataSnapshotToNode()).  Only adding a node fills pg_dist_object.  A node that has no
- * metadata, as after pg_upgrade, is recognized by a shard.
+ * (SyncNodeMetadataSnapshotToNode()).  But only a node that was added has a schema (class 2615) in
+ * pg_dist_object, or a prepared transaction that is about to put one there.  A node without metadata,
+ * as after pg_upgrade, is recognized by a shard.
  */
 static const char has_shards_sql[] =
-	"SELECT format('SELECT EXISTS (SELECT FROM pg_catalog.pg_dist_object) OR "
-	"pg_catalog.to_regclass(%L) IS NOT NULL', shard_name(logicalrelid, shardid)) FROM "
-	"pg_dist_placement JOIN pg_dist_shard USING (shardid) WHERE groupid = wanted ORDER BY shardid "
-	"LIMIT 1";
+	"SELECT format('SELECT pg_catalog.to_regclass(%L) IS NOT NULL OR EXISTS (SELECT FROM "
+	"pg_catalog.pg_dist_object WHERE classid OPERATOR(pg_catalog.=) 2615) OR EXISTS (SELECT FROM "
+	"pg_catalog.pg_prepared_xact())', shard_name(logicalrelid, shardid)) FROM pg_dist_placement "
+	"JOIN pg_dist_shard USING (shardid) WHERE groupid = wanted ORDER BY shardid LIMIT 1";
 
 /* A worker that was drained and removed keeps its reference tables, whose repmodel is "t". */
 static const char is_unused_sql[] =
@@ -115,6 +117,7 @@ forget_if_outdated(CitusDatabase *database, CitusFinding *finding)
 	finding->sql = question.sql;
 	finding->ask_ms = 0;
 	finding->is_current = false;
+	finding->n_failures = 0;
 	if (question.sql == NULL)
 		finding->identity = CITUS_IS_EXPECTED;
 	else
@@ -123,29 +126,51 @@ forget_if_outdated(CitusDatabase *database, CitusFinding *finding)
 }
 
 static void
+take_failure(CitusDatabase *database, CitusFinding *finding, const char *message)
+{
+	finding->ask_ms =
+		clock_now_ms() + (finding->n_failures < FAILURES_MAX ? RETRY_MS : ASK_AGAIN_MS);
+	if (finding->system_identifier[0] == '\0')
+		finding->identity = CITUS_IS_MISSING;
+	if (finding->n_failures == FAILURES_MAX || ++finding->n_failures < FAILURES_MAX)
+		return;
+	citus_database_log(database, "could not check the data of group %d: %s", finding->group,
+					   message);
+
+	/* a group that has not been added yet causes no query to fail */
+	if (finding->sql == has_shards_sql && finding->system_identifier[0] != '\0')
+		finding->identity = CITUS_IS_UNREACHABLE;
+}
+
+static void
+take_answer(CitusDatabase *database, CitusFinding *finding, bool is_true)
+{
+	finding->is_current = true;
+	finding->n_failures = 0;
+	finding->identity =
+		is_true ? CITUS_IS_EXPECTED : question_for(database, finding->group).if_false;
+	finding->ask_ms = is_true && finding->system_identifier[0] != '\0'
+						  ? INT64_MAX
+						  : clock_now_ms() + ASK_AGAIN_MS;
+}
+
+static void
 receive_answer(CitusDatabase *database)
 {
 	CitusSession *session = &database->identity;
+	CitusOutcome outcome = citus_database_poll(database, session, DOING);
 	CitusFinding *finding;
 
-	if (citus_database_poll(database, session, DOING) != CITUS_DONE ||
-		(finding = finding_of(database, database->asked_group)) == NULL)
+	if (outcome == CITUS_PENDING || (finding = finding_of(database, database->asked_group)) == NULL)
 		return;
-	finding->ask_ms = clock_now_ms() + ASK_AGAIN_MS;
-	if (PQntuples(session->rows) == 0 || PQgetvalue(session->rows, 0, 0)[0] == 't')
-	{
-		finding->is_current = true;
-		finding->identity =
-			PQntuples(session->rows) == 0 || PQgetvalue(session->rows, 0, 1)[0] == 't'
-				? CITUS_IS_EXPECTED
-				: question_for(database, finding->group).if_false;
-		if (finding->identity == CITUS_IS_EXPECTED && finding->system_identifier[0] != '\0')
-			finding->ask_ms = INT64_MAX;
-	}
-	else if (finding->system_identifier[0] == '\0')
-		finding->identity = CITUS_IS_MISSING;
+	if (outcome == CITUS_FAILED)
+		take_failure(database, finding, session->error.message);
+	else if (PQntuples(session->rows) == 0)
+		take_answer(database, finding, true);
+	else if (PQgetvalue(session->rows, 0, 0)[0] == 't')
+		take_answer(database, finding, PQgetvalue(session->rows, 0, 1)[0] == 't');
 	else
-		finding->ask_ms = clock_now_ms() + RETRY_MS;
+		take_failure(database, finding, PQgetvalue(session->rows, 0, 1));
 	citus_session_close(session);
 }
 
@@ -166,7 +191,8 @@ ask_next(CitusDatabase *database)
 			question_for(database, finding->group).address.port != 0)
 			next = finding;
 	}
-	if (next == NULL || !database->has_authinfo || !citus_database_open(database, session, DOING))
+	if (next == NULL || database->authinfo.is_busy ||
+		!citus_database_open(database, session, DOING))
 		return;
 	question = question_for(database, next->group);
 	host = PQescapeLiteral(session->conn, question.address.host, strlen(question.address.host));
@@ -222,9 +248,11 @@ citus_identity_turn(CitusDatabase *database)
 		CitusWanted *wanted = &database->order.groups[i];
 		const CitusFinding *finding = finding_of(database, wanted->group);
 
-		wanted->identity = finding != NULL && (finding->sql == NULL || finding->is_current)
-							   ? finding->identity
-							   : CITUS_IS_UNCHECKED;
+		if (finding != NULL && (finding->sql == NULL || finding->is_current))
+			wanted->identity = finding->identity;
+		else
+			wanted->identity = finding != NULL && finding->n_failures > 0 ? CITUS_IS_UNREACHABLE
+																		  : CITUS_IS_UNCHECKED;
 	}
 	report(database);
 }

@@ -44,6 +44,7 @@ typedef struct CitusFinding
 	char system_identifier[32];
 	CitusIdentity identity; /* the last answer, which is reported until there is another */
 	bool is_current;		/* it answers that question, for that system identifier */
+	int n_failures;			/* questions in a row without an answer */
 	int64_t ask_ms;			/* when to ask again */
 } CitusFinding;
 
