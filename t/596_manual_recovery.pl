@@ -9,7 +9,10 @@ use ManualCluster qw(create_cluster expect_nodes page section fetch follow sql l
 use PatroniCluster;
 use Test::More;
 
-is((PatroniCluster::run_command([ 'sh', '-nc', $_ ]))[0], 0, "syntax of: $_") for PatroniCluster::slurp('docs/recover.md') =~ /^ {4,}(\S.*)/mg;
+# blocks of output and of settings are no commands
+my $commands = PatroniCluster::slurp('docs/recover.md') =~ s/^ *```text\n.*?```//msgr =~ s/\n\n {4,}\w+:\s.*?(?=\n\n)//sgr;
+
+is((PatroniCluster::run_command([ 'sh', '-nc', $_ ]))[0], 0, "syntax of: $_") for $commands =~ /^ {4,}(\S.*)/mg;
 if (!$ENV{PATRONI_TEST_LONG})
 {
 	done_testing();

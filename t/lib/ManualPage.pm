@@ -22,7 +22,7 @@ sub new
 	for my $heading (sort keys %sections)
 	{
 		# a block marked "text" shows output
-		my $body = $sections{$heading} =~ s/^```text\n.*?^```//msgr =~ s/^```\w*\n(.*?)^```/"\n" . $1 =~ s{^}{    }mgr/msger;
+		my $body = $sections{$heading} =~ s/^ *```text\n.*?^ *```//msgr =~ s/^```\w*\n(.*?)^```/"\n" . $1 =~ s{^}{    }mgr/msger;
 		my @texts = $body =~ /\b[Rr]un `([^`]+)`/g;
 
 		while ($body =~ /^(( {4,})\S.*\n(?:\n*\2.*\n)*)/mg)
