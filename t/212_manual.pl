@@ -70,7 +70,7 @@ my %is_known = map { $_ => 1 } qw(yml conf incomplete tablespaces sealed c log s
 	  . " UNION SELECT split_part(name, '.', 2) FROM pg_settings WHERE name LIKE 'patroni.%'");
 my @unknown;
 
-is(join(' ', grep { !$is_known{$_} } $manual =~ m{(?<![\w/.-])patroni\.([a-z_]+)}g), '', 'functions, views and settings');
+is(join(' ', grep { !$is_known{$_} } $manual =~ m{(?<![\w/.-])patroni\.(?!members\.json)([a-z_]+)}g), '', 'functions, views and settings');
 while ($manual =~ /(?:^|`|    |sudo |-- )patroni_ctl (?:-c \S+ )?([a-z][a-z-]+)([^`\n|#;]*)/mg)
 {
 	my ($command, $rest) = ($1, $2);
