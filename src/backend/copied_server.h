@@ -7,6 +7,8 @@
 #ifndef PATRONI_BACKEND_COPIED_SERVER_H
 #define PATRONI_BACKEND_COPIED_SERVER_H
 
+#include <stdbool.h>
+
 extern bool copied_server_init(void);
 
 #endif /* PATRONI_BACKEND_COPIED_SERVER_H */

@@ -148,7 +148,7 @@ check_libraries(int64 now_ms)
 
 /* Add to postgres->concerns, after self_check().  May raise an ERROR. */
 void
-config_watch_report(HaPostgres *postgres, int64 now_ms)
+config_watch_report(HaPostgres *postgres, int64_t now_ms)
 {
 	const LeaseText *rejected = *find_rendezvous_variable(RELOAD_RECORD_NAME);
 	const char *problem = watch.file_error;

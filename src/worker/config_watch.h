@@ -13,6 +13,6 @@
 
 extern void config_watch_reloaded(json_t *pending, const char *libraries);
 extern void config_watch_look(const HaPostgres *postgres);
-extern void config_watch_report(HaPostgres *postgres, int64 now_ms);
+extern void config_watch_report(HaPostgres *postgres, int64_t now_ms);
 
 #endif /* PATRONI_WORKER_CONFIG_WATCH_H */
