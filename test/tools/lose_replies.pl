@@ -1,6 +1,7 @@
 #!/usr/bin/perl
 # lose_replies.pl PORT ETCD_PORT FILE: relay connections on 127.0.0.1 to etcd.  While FILE contains a key,
 # transactions on that key are carried out, but their connections are closed instead of a reply.
+# If the word "reads" follows the key, reads of it lose their replies too.
 
 use strict;
 use warnings;
@@ -19,10 +20,10 @@ sub is_affected
 	my ($request) = @_;
 
 	open(my $file, '<', $path) or return 0;
-	my $key = <$file>;
+	my ($key, $with_reads) = split ' ', <$file> // '';
 
 	close $file;
-	return $key && $request =~ /"compare"/ && index($request, encode_base64($key, '')) >= 0;
+	return $key && ($with_reads || $request =~ /"compare"/) && index($request, encode_base64($key, '')) >= 0;
 }
 
 sub accept_client
