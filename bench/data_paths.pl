@@ -34,7 +34,7 @@ my $usage = <<'END_OF_HELP';
 usage: bench/data_paths.pl [OPTION...]
 
 Needs root, a build (make), pgBackRest, and seven times the size of the data in $TMPDIR.
-It stops at the first run that fails.
+It empties the machine's page cache before each run, and stops at the first run that fails.
 
   --size MB          of the tables (4000)
   --runs N           of each row (5)
@@ -93,6 +93,13 @@ sub report
 			printf "| %s | %s | %s | %.2f | %d |\n", $row, spread($one), spread($other), median(@$one) / median(@$other), min(0 + @$one, 0 + @$other) if $one && $other;
 		}
 	}
+	print "\n| | patroni_bgw | runs |\n|---|--:|--:|\n";
+	for my $row (sort grep { !/^at a tenth/ && join(',', keys %{ $results->{rows}{$_} }) eq 'patroni_bgw' } keys %{ $results->{rows} })
+	{
+		my $values = $results->{rows}{$row}{patroni_bgw};
+
+		printf "| %s | %s | %d |\n", $row, spread($values), 0 + @$values;
+	}
 	return;
 }
 
@@ -127,6 +134,14 @@ sub streams { my ($node) = @_; return ($node->try_sql('SELECT status FROM pg_sta
 sub standbys { return grep { $_ != $primary } $cluster->nodes; }
 sub processes_of { my ($prefix) = @_; return grep { index(readlink("$_/exe") // '', $prefix) == 0 } glob '/proc/[0-9]*'; }
 
+# Returns the time.
+sub empty_page_cache
+{
+	run('sync', '-f', $cluster->{base});
+	run(qw(sysctl -q vm.drop_caches=1));
+	return time;
+}
+
 sub await_replay
 {
 	my $lsn = $primary->sql('SELECT pg_current_wal_flush_lsn()');
@@ -134,7 +149,7 @@ sub await_replay
 	return await('the standbys have replayed all WAL', sub { all { streams($_) && ($_->try_sql("SELECT pg_last_wal_replay_lsn() >= '$lsn'"))[1] eq 't' } standbys() });
 }
 
-# No run pays for what an earlier one has left to do.  Returns the time.
+# No run pays for what an earlier one has left to do, or finds in memory what that has read.  Returns the time.
 sub quiet
 {
 	my $busy_at = time;
@@ -145,8 +160,7 @@ sub quiet
 		return time > $busy_at + 1 && !n_waiting($primary) && $primary->sql('SELECT count(*) FROM patroni.backup');
 	});
 	$_->sql('CHECKPOINT') for $primary, standbys();
-	run('sync', '-f', $cluster->{base});
-	return time;
+	return empty_page_cache();
 }
 
 # $repository is a function of the cluster.
@@ -329,10 +343,9 @@ sub measure_clone
 	quiet();
 	$node->stop;
 	remove_tree($node->{data_directory});
-	run('sync', '-f', $cluster->{base});
 	my $offset = $node->log_size;
 
-	$since = time;
+	$since = empty_page_cache();
 	$node->start;
 	await('the new member streams', sub { streams($node) });
 	note_own("${prefix}clone of a new member, s", $since);
@@ -366,9 +379,16 @@ sub measure_restore
 
 	$since = quiet();
 	my $command = start(ctl_words($primary, qw(restore --latest --force)));
+	my $served_at = $since;
 
-	await('the restored primary commits', sub { ($primary->try_sql($timeline_sql, timeout => 10))[1] gt $timeline && commits($primary) });
+	await('the restored primary commits', sub {
+		my $present = ($primary->try_sql($timeline_sql, timeout => 10))[1];
+
+		$served_at = time if $present eq $timeline;
+		return $present gt $timeline && commits($primary);
+	});
 	note_own("${prefix}restore until the first write, s", $since);
+	note_result("${prefix}restore, time without a primary, s", 'patroni_bgw', time - $served_at);
 	await('the standbys stream', sub { n_streaming($primary) == 2 && all { streams($_) } @standbys });
 	note_own("${prefix}restore until all members stream, s", $since);
 	finish($command);
