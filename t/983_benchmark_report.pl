@@ -34,13 +34,14 @@ my ($text) = $report->{readme} =~ /^## Performance\n(.*?)^## /ms;
 
 is(join(', ', $text =~ s/<!--headline-->.*?<!--end-->//sr =~ /([\d.]+ (?:m?s|%|times|MB)(?!\w))/g), '', 'the README has no figure outside its table');
 
-for my $key (qw(ours-hosts.pool-dead ours-setup.switchover))
+for my $key (qw(ours-hosts.pool-dead patroni-hosts-tuned.pool-switchover))
 {
 	$report = report(sub { my ($series) = @_; splice @{ $series->{$key}{seconds} }, 4; });
 	like($report->{error}, qr/needs 5 runs, but \Q$key\E has 4/, "four runs of $key are refused");
 	ok($report->{readme} eq PatroniCluster::slurp('README.md'), 'and the README is unchanged');
 }
 like(report(sub { my ($series) = @_; $series->{'ours-hosts.pool-dead'}{busy_percent} = 90; })->{error}, qr/needs an idle machine/, 'so are runs on a busy machine');
+like(report(sub { my ($series) = @_; $series->{'patroni-hosts-tuned.pool-cut'}{build} = '1.0.0'; })->{error}, qr/must be of one benchmark/, "and a peer's earlier runs");
 
 $report = report(sub {
 	my ($series) = @_;

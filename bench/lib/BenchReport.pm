@@ -10,7 +10,7 @@ use utf8;
 use BenchPlan;
 use BenchResults;
 use BenchStatistics qw(median median_interval);
-use List::Util qw(any max pairkeys pairs sum0);
+use List::Util qw(any max min pairkeys pairs sum0);
 
 use constant { BUSY_PERCENT => 25, ENOUGH_RUNS => 5, NONE => '–' };
 use constant TABLES => qw(conditions pools outages ratios details throughput idle failures many);
@@ -310,7 +310,7 @@ sub failures
 
 sub many { return many_clusters(BenchResults::read_json('bench/results/many_clusters.json')); }
 
-# A series for the README.  Dies unless it has enough runs on an idle machine.
+# A series for the README.  Dies unless the latest benchmark has enough runs of it, on an idle machine.
 sub published
 {
 	my ($self, $key) = @_;
@@ -318,6 +318,7 @@ sub published
 
 	die "a figure of the README needs ${\ENOUGH_RUNS} runs, but $key has " . n_runs($series) . "\n" if n_runs($series) < ENOUGH_RUNS;
 	die "a figure of the README needs an idle machine, but $key was measured beside other work\n" if $series->{busy_percent} > BUSY_PERCENT;
+	die "the figures of the README must be of one benchmark, but $key is of an earlier one\n" if $series->{build} ne $self->{latest};
 	return $series;
 }
 
@@ -327,16 +328,16 @@ sub tenths { my ($ms) = @_; return sprintf '%.1f s', $ms / 1000; }
 sub headline
 {
 	my ($self) = @_;
-	my @rows;
+	my (@rows, $patroni);
 
-	for ([qw(ours-hosts pool-dead local_ms pools)], [qw(ours-setup postmaster gap_ms direct)], [qw(ours-setup switchover gap_ms direct)])
+	for my $scenario (qw(pool-dead pool-cut pool-postmaster pool-switchover))
 	{
-		my ($product, $scenario, $metric, $client) = @$_;
-		my $series = $self->published("$product.$scenario");
+		my @series = map { $self->published("$_.$scenario") } qw(ours-hosts patroni-hosts-tuned);
 
-		push @rows, [ ucfirst $self->{titles}{$scenario}, $client, median_of($series, $metric, \&tenths), n_runs($series), $series->{build} =~ s/ .*//r ];
+		$patroni = $series[1]{version};
+		push @rows, [ ucfirst $self->{titles}{$scenario}, (map { median_of($_, 'local_ms', \&tenths) } @series), min(map { n_runs($_) } @series) ];
 	}
-	return table([ qw(Event Client Outage Runs Version) ], 2, @rows);
+	return table([ 'Event', 'patroni_bgw ' . $self->{latest} =~ s/ .*//r, "Patroni $patroni, tuned", 'Runs of each' ], 1, @rows);
 }
 
 sub text
