@@ -40,14 +40,14 @@ It empties the machine's page cache before each run, and stops at the first run 
   --runs N           of each row (5)
   --minutes N        begin no run of the part "data" so long after the data was created
   --parts A,B,...    memory, lease, serial, data, archive (all)
-  --segments N       the backlog of WAL in the part "archive" (32)
+  --segments N       the backlog of WAL in the part "archive" (24)
   --set NAME=VALUE   change the dynamic configuration first
   --peer OPTIONS     of pgBackRest by hand (--compress-type=lz4)
   --smoke            test the benchmark itself on a busy machine: longer timeouts
   --results FILE     results as JSON (bench/results/last_data_paths.json)
   --report-only      no run: the tables of that file
 END_OF_HELP
-my %option = (size => 4000, runs => 5, parts => 'memory,lease,serial,data,archive', segments => 32, set => [], peer => '--compress-type=lz4');
+my %option = (size => 4000, runs => 5, parts => 'memory,lease,serial,data,archive', segments => 24, set => [], peer => '--compress-type=lz4');
 my $results_file = "$FindBin::RealBin/results/last_data_paths.json";
 
 GetOptions(\%option, qw(size=i runs=i minutes=f parts=s segments=i set=s@ peer=s smoke report-only help), 'results=s' => \$results_file) or die "$usage\n";

@@ -18,7 +18,7 @@ sub start
 	my %ports = map { $_ => PatroniCluster::free_port() } map { ("$_.port", "$_.port.grpc") } qw(master volume filer s3);
 	my $self = bless { cluster => $cluster, endpoint => "$host:$ports{'s3.port'}", ca => "$certificate.crt", config => "$directory/s3.json" }, $class;
 
-	$self->{command} = [ 'weed', "-logdir=$directory", 'server', "-ip=$host", qw(-master.telemetry=false -master.volumeSizeLimitMB=64 -volume.max=30),
+	$self->{command} = [ 'weed', "-logdir=$directory", 'server', "-ip=$host", qw(-master.telemetry=false -master.volumeSizeLimitMB=64 -volume.max=200),
 			qw(-volume.preStopSeconds=0 -volume.minFreeSpace=0 -s3 -s3.port.iceberg=0), "-dir=$directory", "-s3.config=$directory/s3.json",
 			"-s3.cert.file=$certificate.crt", "-s3.key.file=$certificate.key", (map { "-$_.localSocket=$directory/$_.sock" } qw(s3 filer)),
 			map { "-$_=$ports{$_}" } keys %ports ];
