@@ -24,11 +24,26 @@
 
 #define POLL_US 5000
 
+static volatile sig_atomic_t group_signal;
+
 static void
-kill_process_group(int signal_number)
+signal_process_group(int signal_number)
 {
-	(void) signal_number;
-	(void) kill(0, SIGKILL);
+	(void) signal(signal_number, SIG_DFL);
+	(void) kill(0, group_signal);
+}
+
+/*
+ * An agent gets SIGTERM when its supervisor exits.  From now on it then sends that signal, SIGKILL
+ * or SIGTERM, to its whole process group, because a program's own children would not notice the
+ * exit.  Does nothing unless this process leads its group.
+ */
+void
+agent_end_with_group(int signal_number)
+{
+	group_signal = signal_number;
+	if (getpgrp() == getpid())
+		(void) signal(SIGTERM, signal_process_group);
 }
 
 static bool
@@ -58,7 +73,7 @@ agent_open(Agent *agent, Ctl *ctl)
 	settings_init(&agent->settings);
 	if (getsid(0) != getpid() || privilege_has_root())
 		return ctl_refuse("only patroni_supervisor runs this command");
-	(void) signal(SIGTERM, kill_process_group);
+	agent_end_with_group(SIGKILL);
 	config_problems_init(&problems);
 	error_clear(&error);
 	ok = local_config_read(&local, ctl->path, environ, &problems) &&

@@ -27,6 +27,7 @@ typedef struct Agent
 } Agent;
 
 /* agent.c */
+extern void agent_end_with_group(int signal_number);
 extern bool agent_open(Agent *agent, Ctl *ctl);
 extern void agent_close(Agent *agent);
 extern void agent_wait(Agent *agent, int timeout_ms);

@@ -6,11 +6,13 @@
  */
 #include "ctl/backup/backup.h"
 
+#include <signal.h>
 #include <string.h>
 #include <time.h>
 
 #include "base/clock.h"
 #include "cluster/text.h"
+#include "ctl/agent.h"
 #include "postgres/backup/backup_catalog.h"
 #include "postgres/backup/repository_owner.h"
 
@@ -380,6 +382,9 @@ command_backup(Ctl *ctl)
 				 "--no-encrypt are for enable.");
 	if (getenv("PG_OOM_ADJUST_FILE") != NULL)
 		drop_oom_protection();
+	/* a scratch server needs the chance to release its shared memory */
+	if (names[index][0] == '_')
+		agent_end_with_group(forms[index] == backup_verify_scheduled ? SIGTERM : SIGKILL);
 	setvbuf(stdout, NULL, _IOLBF, 0);
 	if (is_for_all_groups(ctl, names[index]))
 		return backup_for_all_groups(ctl, names[index]);

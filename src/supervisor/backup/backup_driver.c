@@ -232,7 +232,7 @@ start_agent(Supervisor *supervisor, Job *job, const char *form)
 	{
 		/* the supervisor's session has the priority that the lease needs (base/priority.c) */
 		if ((has_own_session ? setsid() : setpgid(0, 0)) < 0 ||
-			prctl(PR_SET_PDEATHSIG, SIGKILL) != 0)
+			prctl(PR_SET_PDEATHSIG, SIGTERM) != 0)
 			_exit(127);
 		sql_commands_execute(supervisor, json_pack("[s, s]", "backup", form), fd);
 	}
