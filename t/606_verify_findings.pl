@@ -37,6 +37,13 @@ like(verify_after('ALTER DATABASE template1 SET session_preload_libraries = abse
 	'a library that this host lacks is named');
 is($cluster->key_json('backup')->{notes}{$label}{verify_error}, undef, '... and is not recorded as damage');
 
+# Each of pgBackRest's workers needs three pipes.
+like(ctl($node, qw(edit-config --force --set backup.options.process-max=60)), qr/^0 /, 'pgBackRest gets many workers');
+like(join(' ', PatroniCluster::run_command([ 'sh', '-c', 'ulimit -Sn 32 && exec "$@"', 'sh', 'patroni_ctl', '-c', $node->{yaml}, qw(backup verify) ])),
+	qr/^1 .*could not check backup .*Too many open files/s, "a limit that this host sets for pgBackRest is named");
+is($cluster->key_json('backup')->{notes}{$label}{verify_error}, undef, '... and is not recorded as damage');
+like(ctl($node, qw(edit-config --force --set backup.options.process-max=1)), qr/^0 /, 'it gets one worker again');
+
 like(verify_after('ALTER DATABASE template1 RESET ALL', 'CREATE TABLE broken AS SELECT 1',
 		q{UPDATE pg_class SET relfrozenxid = txid_current()::text::xid WHERE relname = 'broken'}),
 	qr/^1 .*failed verification: pg_amcheck reports errors/s, 'a damaged table fails verification');

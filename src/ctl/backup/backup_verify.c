@@ -229,6 +229,31 @@ watch_restore(void *context, int percent)
 	return has_room(run, RESERVE_BYTES / 2, &run->shortage);
 }
 
+/*
+ * Does this result of "restore" concern the backup's files?  The other errors are those of this
+ * host or of the connection, such as a killed worker or a timeout.  After a success, the fault is
+ * in the restored pg_control.
+ */
+static bool
+blames_files(int wait_status, const Error *error)
+{
+	switch (WIFEXITED(wait_status) ? WEXITSTATUS(wait_status) : -1)
+	{
+		case 0:
+		case PGBACKREST_EXIT_ASSERT:
+		case PGBACKREST_EXIT_CHECKSUM:
+		case PGBACKREST_EXIT_FORMAT:
+		case PGBACKREST_EXIT_MISSING:
+		case PGBACKREST_EXIT_CRYPTO:
+			return true;
+		case PGBACKREST_EXIT_OPEN:
+		case PGBACKREST_EXIT_READ:
+			return strstr(error->message, strerror(EIO)) != NULL;
+		default:
+			return false;
+	}
+}
+
 static bool
 restore_files(Verification *run, Error *error)
 {
@@ -252,9 +277,7 @@ restore_files(Verification *run, Error *error)
 	if (!pgbackrest_attempt(&run->settings, words, &watch, NULL, &status, error) ||
 		!control_file_load(run->settings.data_dir, &control, error))
 	{
-		run->is_unrestorable = WIFEXITED(status) &&
-							   WEXITSTATUS(status) != PGBACKREST_EXIT_TERMINATED &&
-							   strstr(error->message, strerror(EACCES)) == NULL;
+		run->is_unrestorable = blames_files(status, error);
 		return found(run, run->is_unrestorable ? FINDING_UNREADABLE : FINDING_NONE);
 	}
 	return scratch_configure(&(ScratchRecovery){ .source = &run->settings,

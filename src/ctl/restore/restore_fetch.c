@@ -35,10 +35,6 @@
 
 #define STAGED "patroni-staged"
 
-/* ChecksumError and FormatError in pgBackRest's error.yaml */
-#define EXIT_CHECKSUM 26
-#define EXIT_FORMAT	  29
-
 typedef struct Stage
 {
 	char directory[PATH_MAX];
@@ -102,8 +98,8 @@ restore_read_backup(const Settings *source, const char *const *words, const PgBa
 
 	if (pgbackrest_attempt(source, words, watch, NULL, &status, error))
 		return true;
-	if (WIFEXITED(status) &&
-		(WEXITSTATUS(status) == EXIT_CHECKSUM || WEXITSTATUS(status) == EXIT_FORMAT))
+	if (WIFEXITED(status) && (WEXITSTATUS(status) == PGBACKREST_EXIT_CHECKSUM ||
+							  WEXITSTATUS(status) == PGBACKREST_EXIT_FORMAT))
 		error_hint(error,
 				   "Backup %s may be damaged. Add --backup with one from before its full backup; "
 				   "see \"%s\".",

@@ -13,8 +13,13 @@
 #include "config/user_repository.h"
 
 /* Exit codes, from build/error/error.yaml. */
-#define PGBACKREST_EXIT_TERMINATED 63 /* it has caught a signal */
-#define PGBACKREST_EXIT_CRYPTO	   95 /* a file cannot be decrypted */
+#define PGBACKREST_EXIT_ASSERT	 25 /* among others, compressed data ends too early */
+#define PGBACKREST_EXIT_CHECKSUM 26
+#define PGBACKREST_EXIT_FORMAT	 29 /* among others, a file cannot be decompressed */
+#define PGBACKREST_EXIT_OPEN	 41
+#define PGBACKREST_EXIT_READ	 42
+#define PGBACKREST_EXIT_MISSING	 55 /* a file does not exist */
+#define PGBACKREST_EXIT_CRYPTO	 95 /* a file cannot be decrypted */
 
 typedef struct PgBackRestWatch
 {
