@@ -84,8 +84,13 @@ like(ctl($node, qw(copy restore -d postgres -t odd.v)), qr/^1 .*would call pg_no
 like(ctl($node, qw(copy restore -d postgres -t odd.t)), qr/^1 .*restrict_user_code/s, 'a function cannot lift the restriction');
 like(ctl($node, qw(copy restore -d postgres -t odd.v -t odd.t --trust-owners)), qr/^0 /, '--trust-owners lifts it');
 is($node->sql('SELECT who FROM odd.t'), 'postgres', '... so that the code runs as a superuser');
-like(ctl($node, qw(copy restore -d postgres --data-only --force -t), $_), qr/^1 .*would call pg_notify/s, "the domain is also refused in table $_")
-  for qw(odd.of_superuser odd.deferred);
+like(ctl($node, qw(copy restore -d postgres --data-only --force -t odd.of_superuser)), qr/^1 .*would call pg_notify/s, "the domain is also refused in a superuser's table");
+
+# Since PostgreSQL 18, a deferred check runs as the role that has queued it.  It then passes the domain, and finds the duplicate.
+$node->sql(q{SET SESSION AUTHORIZATION owner; ALTER DOMAIN odd.noisy ADD CONSTRAINT only_owner CHECK (current_user = 'owner') NOT VALID});
+like(ctl($node, qw(copy restore -d postgres --data-only --force -t odd.deferred)),
+	$node->sql('SHOW server_version_num') >= 180_000 ? qr/^1 .*violates exclusion constraint/s : qr/^1 .*would call pg_notify/s,
+	'a deferred constraint does not evaluate it as a superuser');
 $node->sql(q{SET ROLE owner; DROP TABLE odd.swapped; CREATE VIEW odd.swapped AS SELECT nextval('odd.reads')});
 like(ctl($node, qw(copy restore -d postgres --data-only -t odd.swapped)), qr/^1 .*view "swapped"/s, 'a view in place of a table is refused');
 is($node->sql('SELECT is_called FROM odd.reads'), 'f', '... without reading it');
