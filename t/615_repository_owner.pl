@@ -74,7 +74,15 @@ $cluster->is_soon(sub { reasons_of($original) }, '', '... without a complaint');
 
 if ($ENV{PATRONI_TEST_LONG})
 {
-	like(ctl($copy, qw(backup enable --take-over --force)), qr/^0 .*backup \S+F is complete/s, 'the copy takes over on request');
+	# The original has read the file before the takeover, and writes its renewal afterwards.
+	my $renewal = PatroniCluster::slurp($file);
+	my $command = $copy->{cluster}->run_beside(enable => [ qw(patroni_ctl -c), $copy->{yaml}, qw(backup enable --take-over --force) ]);
+
+	$cluster->wait_for('the copy has written the file', sub { PatroniCluster::slurp($file) =~ /"writer": "\S+:$copy->{port}\b/ });
+	PatroniCluster::spew("$file.late", $renewal);
+	rename "$file.late", $file or die "could not replace $file: $!\n";
+	$cluster->wait_for('the command has ended', sub { !PatroniCluster::is_alive($command) });
+	like(PatroniCluster::slurp($copy->{cluster}->log_beside('enable')), qr/Success.*backup \S+F is complete/, 'the copy takes over on request, despite a late renewal');
 	ok(is_archived('00000002.history'), '... and archives the history file that it had discarded');
 	ok(!is_archived(archive_segment($original)), 'the former owner stops archiving');
 	like(ctl($original, qw(backup enable --take-over --force)), qr/^0 .*backup \S+F is complete/s, 'it takes the repository back');

@@ -41,6 +41,7 @@
 
 #define RENEWALS_OF_LIVE_OWNER 2
 #define RECEIPT_KEY			   "backup_owner"
+#define LATE_RENEWAL_MS		   5000 /* from another cluster's reading of the file to its writing */
 
 /* Is a running member of this cluster in the owner's file? */
 static bool
@@ -314,18 +315,50 @@ renew(BackupAgent *agent, const json_t *record, bool is_leader, Error *error)
 	return true;
 }
 
+/*
+ * A repository has no compare-and-swap, so a running owner can overwrite our file with a renewal
+ * that it had begun before.  Wait for that, and set *is_kept.  False: see "error".
+ */
+static bool
+await_late_renewal(BackupAgent *agent, bool *is_kept, Error *error)
+{
+	int64_t until_ms = clock_now_ms() + LATE_RENEWAL_MS;
+	json_t *record;
+
+	for (int64_t left_ms; (left_ms = until_ms - clock_now_ms()) > 0;)
+		backup_wait(agent->session, (int) left_ms);
+	if (!repository_owner_read(&agent->settings, &record, error))
+		return false;
+	*is_kept = lists_member(record, agent->session->facts.view);
+	json_decref(record);
+	return true;
+}
+
 /* The former owner's newest backup is no base for an incremental one.  For "info", see backup_found(). */
 static bool
 take_over(BackupAgent *agent, const json_t *record, const json_t *info, const char *reason,
 		  Error *error)
 {
+	bool is_contested =
+		record != NULL && backup_consent(&agent->session->facts, "take_over") != NULL;
+	bool is_kept = false;
 	json_t *found;
 
 	if (record != NULL && !backup_request_full(agent->session))
 		return error_set(error, "could not write to the DCS");
 	found = backup_found(&agent->session->facts, record, info);
 	if (write_record(agent, record, found))
+	{
+		bool ok = !is_contested || await_late_renewal(agent, &is_kept, error);
+
+		/* the consent remains, so the next check tries again */
+		if (is_contested && !is_kept)
+		{
+			json_decref(found);
+			return ok;
+		}
 		printf("this cluster now owns the backup repository: %s\n", reason);
+	}
 	else if (record != NULL)
 	{
 		json_decref(found);
