@@ -494,6 +494,10 @@ restore_schema(Upgrade *up, const UpgradeSide *side)
 
 	if (!ok)
 		name_failed_object(up, dump);
+	/* 15.20 gives each column the option pg_attver, which 17.10 does not know */
+	if (!ok && strstr(up->error.message, "unrecognized parameter") != NULL)
+		(void) error_wrap(&up->error, "it may have been released before the running minor version, "
+									  "so install its latest minor version");
 	(void) unlink(dump);
 	return ok ||
 		   error_wrap(&up->error, "could not restore the schema on PostgreSQL %d", side->major);
