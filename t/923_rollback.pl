@@ -107,7 +107,16 @@ deploy(continues('the primary boots first', 0));
 roll_back();
 $two->{config}{postgresql}{connect_address} =~ s/127\.0\.0\.1/localhost/ or die "unexpected address\n";
 $two->write_config;
+my $before = decode_json(PatroniCluster::slurp($owner_file));
+
 boot($two);
+my $after = $cluster->wait_for('the standby has added its new address', sub {
+	my $record = decode_json(PatroniCluster::slurp($owner_file));
+
+	return $record->{writer} =~ /localhost/ && $record;
+});
+
+is_deeply([ @$after{qw(timeline position)} ], [ @$before{qw(timeline position)} ], "a standby leaves the evidence in the owner's file");
 deploy(continues('the standby boots alone, at another address', 0));
 
 # The owner's file shows nothing if the snapshots are younger than its last renewal.

@@ -249,6 +249,18 @@ backup_owner_is_ours(const BackupAgent *agent, const json_t *record)
 		   (backup_role(facts) != BACKUP_ROLE_COPY && has_moved(agent, record));
 }
 
+/*
+ * A standby leaves the timeline and the position as they are.  After a rollback of all hosts, its
+ * DCS has earlier ones, and the members need the file's to notice that (postgres/backup/boot_record.c).
+ */
+static void
+keep_position(json_t *next, const json_t *record)
+{
+	json_object_set_new(next, "timeline", json_integer(number_of(record, "timeline")));
+	if (json_object_get(record, "position") != NULL)
+		json_object_set(next, "position", json_object_get(record, "position"));
+}
+
 /* "record" is the present file, or NULL.  False: see agent->renewal. */
 static bool
 write_record(BackupAgent *agent, const json_t *record, json_t *found)
@@ -266,10 +278,13 @@ write_record(BackupAgent *agent, const json_t *record, json_t *found)
 				  json_object_get(site, "site"), "term", json_object_get(site, "term"), "found",
 				  found, "retention", backup_retention_of(facts->section), "notes",
 				  merge_results(facts, record), "position", boot_record_stamp(facts->view));
-	char *text = json_dumps(next, JSON_INDENT(2));
 	char path[PATH_MAX];
+	char *text;
 	bool ok;
 
+	if (!cluster_is_leader(facts->view, agent->settings.name))
+		keep_position(next, record);
+	text = json_dumps(next, JSON_INDENT(2));
 	error_set(&agent->renewal, "out of memory");
 	ok = text != NULL &&
 		 repository_put(&agent->settings, repository_owner_path(&agent->settings, path), text,
