@@ -74,7 +74,7 @@ $leader->wait_for_sql("SELECT count(*) = 2 FROM pg_stat_replication WHERE applic
 kill 'STOP', $consumer{silent};
 $leader->sql("CREATE VIEW outdated AS SELECT $removed") if $removed;
 $said = $up->ctl(qw(upgrade check --timeout 30 --to), $to);
-like($said, qr/^1 .*stop the consumers of the slots: silent\s/s, 'only the consumer that would block the shutdown is named');
+like($said, qr/^1 .*stop the consumers of the slots: silent(?:\n| Error: )/s, 'only the consumer that would block the shutdown is named');
 like($said, qr/in database "postgres" \(Name: outdated; Type: VIEW/, 'so is an object that cannot be restored') if $removed;
 kill 'CONT', $consumer{silent};
 $cluster->stop_beside($_) for keys %consumer;

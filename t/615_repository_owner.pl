@@ -76,13 +76,13 @@ if ($ENV{PATRONI_TEST_LONG})
 {
 	# The original has read the file before the takeover, and writes its renewal afterwards.
 	my $renewal = PatroniCluster::slurp($file);
-	my $command = $copy->{cluster}->run_beside(enable => [ qw(patroni_ctl -c), $copy->{yaml}, qw(backup enable --take-over --force) ]);
+	my $command = $copy->{cluster}->run_beside(enable => [ 'sh', '-c', 'patroni_ctl -c "$0" backup enable --take-over --force; echo "exit code $?"', $copy->{yaml} ]);
 
 	$cluster->wait_for('the copy has written the file', sub { PatroniCluster::slurp($file) =~ /"writer": "\S+:$copy->{port}\b/ });
 	PatroniCluster::spew("$file.late", $renewal);
 	rename "$file.late", $file or die "could not replace $file: $!\n";
 	$cluster->wait_for('the command has ended', sub { !PatroniCluster::is_alive($command) });
-	like(PatroniCluster::slurp($copy->{cluster}->log_beside('enable')), qr/Success.*backup \S+F is complete/, 'the copy takes over on request, despite a late renewal');
+	like(PatroniCluster::slurp($copy->{cluster}->log_beside('enable')), qr/backup \S+F is complete.*^exit code 0$/ms, 'the copy takes over on request, despite a late renewal');
 	ok(is_archived('00000002.history'), '... and archives the history file that it had discarded');
 	ok(!is_archived(archive_segment($original)), 'the former owner stops archiving');
 	like(ctl($original, qw(backup enable --take-over --force)), qr/^0 .*backup \S+F is complete/s, 'it takes the repository back');
