@@ -142,6 +142,7 @@ extern bool merge_store(Merge *merge, const json_t *document);
 
 /* --- own_store.c --- */
 extern void own_store_complete(json_t *document, const Reporter *reporter);
+extern bool own_store_lacks_entry(const json_t *document);
 extern bool merge_own_store(Merge *merge, const json_t *document);
 
 /* --- kubeconfig.c, and what it needs of local.c --- */

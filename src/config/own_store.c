@@ -193,6 +193,14 @@ own_store_choose(json_t *document)
 	json_object_set(document, "raft", raft);
 }
 
+/* Has own_store_complete(), which sets restapi.listen, not found this host among "members"? */
+bool
+own_store_lacks_entry(const json_t *document)
+{
+	return json_array_size(json_object_get(document, "members")) > 0 &&
+		   document_get(document, "restapi.listen") == NULL;
+}
+
 /*
  * With "members" all nodes can have the same file: put in what differs, where it is not
  * given.  A machine that is none of them, as that of an operator, gets nothing.

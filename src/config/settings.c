@@ -821,6 +821,10 @@ settings_merge(Settings *settings, const LocalConfig *local, const char *dynamic
 		return false;
 	}
 	next.document = document;
+	/* The cause of the errors about this member's name and addresses that follow. */
+	if (own_store_lacks_entry(document))
+		report(&merge.reporter, true, "members", true,
+			   "no entry of \"members\" is this host's name or one of its addresses");
 	ok = read_rows(&merge, document, true);
 	if (ok)
 		adjust_timing(&merge);

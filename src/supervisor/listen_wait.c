@@ -90,14 +90,6 @@ listen_await_address(const Address *address)
 		usleep(POLL_US);
 }
 
-/* own_store_complete() sets restapi.listen when it finds this host. */
-static bool
-lacks_entry(const LocalConfig *local)
-{
-	return local != NULL && json_array_size(json_object_get(local->document, "members")) > 0 &&
-		   document_get(local->document, "restapi.listen") == NULL;
-}
-
 /*
  * If "local", which may be NULL, is incomplete because no entry of "members" is this host, wait as
  * listen_await_address() does, and return true: the caller must read the configuration again.
@@ -105,7 +97,7 @@ lacks_entry(const LocalConfig *local)
 bool
 listen_await_membership(const LocalConfig *local, const char *path, char **environment)
 {
-	bool is_missing = lacks_entry(local);
+	bool is_missing = local != NULL && own_store_lacks_entry(local->document);
 	int64_t deadline_ms;
 
 	if (!is_missing)
@@ -120,7 +112,8 @@ listen_await_membership(const LocalConfig *local, const char *path, char **envir
 
 		usleep(POLL_US);
 		config_problems_init(&problems);
-		is_missing = local_config_read(&again, path, environment, &problems) && lacks_entry(again);
+		is_missing = local_config_read(&again, path, environment, &problems) &&
+					 own_store_lacks_entry(again->document);
 		local_config_free(again);
 		config_problems_free(&problems);
 	}
