@@ -69,7 +69,7 @@ elif [ "$1" = bench ]; then
 		python3-yaml strace valgrind wrk postgresql-$major-repmgr pg-auto-failover-cli postgresql-$major-auto-failover"
 elif [ "$1" = soak ]; then
 	packages="$packages etcd-server iproute2 procps openssl e2fsprogs nftables vde-switch vde-wirefilter libdbd-pg-perl libio-socket-ssl-perl
-		haproxy pgbouncer"
+		haproxy pgbouncer pgbackrest"
 fi
 
 list_missing() {

@@ -9,6 +9,7 @@ use FindBin;
 use lib $FindBin::RealBin;
 
 use List::Util qw(max);
+use Soak::Application::Backups;
 use Soak::Application::Cluster;
 use Soak::Application::Events;
 use Soak::Application::Judge;
@@ -18,10 +19,11 @@ use Soak::Run qw(check);
 use Soak::System qw(now read_file run);
 use Soak::Verdict;
 
-my ($logs, $seed, $minutes, $heartbeat_ms, $patience, $kinds, %servers) = @ARGV;
+my ($logs, $seed, $minutes, $heartbeat_ms, $patience, $kinds, $tools, %servers) = @ARGV;
 my $table = Soak::Application::Judge::parse_table(read_file("$FindBin::RealBin/../../docs/what-survives.md"));
 my ($cluster, $workload, @events);
 
+local $ENV{PATH} = %servers ? "/usr/local/sbin:$ENV{PATH}" : $ENV{PATH};
 local $ENV{PG_BINDIR} = %servers ? Soak::Life::Layout::bin_dir(keys %servers) : $ENV{PG_BINDIR};
 
 sub start
@@ -29,7 +31,7 @@ sub start
 	my $directory = Soak::Run::begin($logs);
 
 	chdir '/' or die "could not change to /: $!\n";
-	Soak::Life::Layout::mount_programs($directory, $logs, '/usr/local/sbin', %servers) if %servers;
+	Soak::Life::Layout::mount_programs($directory, $logs, $tools, %servers) if %servers;
 	$cluster = Soak::Application::Cluster->new(directory => $directory, logs => $logs, heartbeat_ms => $heartbeat_ms, patience => $patience,
 		version => run("$ENV{PG_BINDIR}/postgres", '--version') =~ /(\d+)/ ? $1 : 0);
 	$workload = Soak::Application::Workload->new($cluster);
@@ -77,7 +79,7 @@ sub print_table
 {
 	my (@cells) = @_;
 	my @columns = Soak::Application::Judge::columns();
-	my $format = '%-38s' . join('', map { '%' . (2 + max(7, length)) . 's' } @columns) . "\n";
+	my $format = '%-' . max(map { length } Soak::Application::Judge::rows()) . 's' . join('', map { '%' . (2 + max(7, length)) . 's' } @columns) . "\n";
 	my (%held, %tested);
 
 	for my $cell (@cells)
@@ -110,6 +112,7 @@ sub judge
 	check('each command and job ended as it should', map { "$_->{name}: $_->{problem}" } grep { $_->{problem} } @events);
 	check('each failover had a cause that a failover cures', map { Soak::Application::Judge::needless_failovers($_, @records) } @events);
 	check('each loss appeared in the verdict', map { Soak::Application::Judge::unreported($_, @samples) } @losses);
+	check('the backups restore all acknowledged rows', Soak::Application::Backups::problems($cluster)) unless $error;
 	check('there never were two writers', Soak::Verdict::two_writers(@records));
 	check('no process crashed or gave up', map { Soak::Verdict::crashes(read_file($_)) } glob "$logs/host*.log");
 	return;

@@ -125,14 +125,20 @@ sub install_servers
 	return @servers;
 }
 
-# Install the servers, and a pgBackRest that supports them all.  Returns the arguments of life.pl.
+# Get a pgBackRest that supports all servers, and the proxies.  Returns their directory.
+sub install_tools
+{
+	run(qw(scripts/newer-programs.sh build/servers/tools/bin pgbouncer:pgbouncer haproxy:haproxy pgbackrest:pgbackrest));
+	die "could not get a newer pgBackRest\n" unless -x 'build/servers/tools/bin/pgbackrest';
+	return abs_path('build/servers/tools/bin');
+}
+
+# Returns the arguments of life.pl.
 sub prepare_life
 {
 	my @servers = install_servers();
 
-	run(qw(scripts/newer-programs.sh build/servers/tools/bin pgbouncer:pgbouncer haproxy:haproxy pgbackrest:pgbackrest));
-	die "could not get a newer pgBackRest\n" unless -x 'build/servers/tools/bin/pgbackrest';
-	return (@option{qw(seed minutes heartbeat patience operations disturbances layout)}, abs_path('build/servers/tools/bin'), @servers);
+	return (@option{qw(seed minutes heartbeat patience operations disturbances layout)}, install_tools(), @servers);
 }
 
 # Install the server, and the application's background worker.  Returns the arguments of application.pl.
@@ -142,7 +148,7 @@ sub prepare_application
 	my ($headers, $libraries) = split /\n/, run(@server ? "$server[1]/bin/pg_config" : $ENV{PG_CONFIG} // 'pg_config', qw(--includedir-server --pkglibdir));
 
 	run(qw(cc -shared -fPIC), "-I$headers", @server ? "-I$server[1]/include" : (), '-o', "$logs/install$libraries/soak_scheduler.so", "$FindBin::RealBin/scheduler.c");
-	return (@option{qw(seed minutes heartbeat patience faults)}, @server);
+	return (@option{qw(seed minutes heartbeat patience faults)}, @server ? (install_tools(), @server) : ());
 }
 
 sub run_controller

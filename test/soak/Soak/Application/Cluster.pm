@@ -10,6 +10,7 @@ use parent 'Soak::Cluster';
 use FindBin;
 use JSON::PP qw(encode_json);
 use List::Util qw(first max);
+use Soak::Application::Backups;
 use Soak::Host;
 use Soak::System qw(now read_file run spawn try_run write_file);
 use Soak::Topology;
@@ -85,14 +86,12 @@ sub start_client
 # The timeouts are those of setup, multiplied by as much as heartbeat_timeout is.
 sub scaled { my ($self, $seconds) = @_; return max($seconds, int($seconds * $self->{heartbeat_ms} / 2000)); }
 
-# The file of setup, with an archive, what the application needs, less WAL, and the timeouts.
+# The file of setup, with what the application needs, less WAL, and the timeouts.
 sub edit_file
 {
 	my ($self, $path) = @_;
 	my %parameters = (shared_preload_libraries => 'soak_scheduler', wal_level => 'logical', max_wal_size => '256MB', max_wal_senders => 20,
 		max_replication_slots => 20, $self->{version} >= 17 ? (sync_replication_slots => 'on', hot_standby_feedback => 'on') : ());
-
-	Soak::Topology::add_archive($self, $path);
 	my $text = read_file($path);
 
 	$text =~ s/^ {8}$_: .*\n//m for keys %parameters;
@@ -110,7 +109,8 @@ sub start_members
 	my ($first, @others) = $self->members;
 
 	$_->power_on for $self->hosts;
-	run($first->enter, qw(patroni_ctl setup --force --secure --scope soak --memory 256MB --clients samenet --members), Soak::Topology::addresses($first, @others), $CONFIG);
+	run($first->enter, qw(patroni_ctl setup --force --secure --scope soak --memory 256MB --clients samenet --members), Soak::Topology::addresses($first, @others),
+		Soak::Application::Backups::create_repository($self), $CONFIG);
 	$self->edit_file($first->path($CONFIG));
 	Soak::Topology::set_up_from($_, Soak::Topology::shared_files($first)) for @others;
 	$_->enable('store@main', 'supervisor@main') for $first, @others;
@@ -192,8 +192,8 @@ sub take_backup
 {
 	my ($self) = @_;
 
-	$self->note('  recording a backup, which ends a gap in the archive');
-	return $self->query($self->last_primary, "SELECT pg_backup_start('soak', true); SELECT pg_backup_stop()");
+	$self->note('  taking a backup');
+	return $self->last_primary->command(qw(backup now));
 }
 
 # Wait until a write that is sent from now on is acknowledged.
@@ -205,17 +205,16 @@ sub await_write
 	return $self->await('a write is acknowledged', sub { ($self->newest_record // { sent => 0 })->{sent} > $began });
 }
 
-# Wait until all members are healthy and stream.  A promoted clone cannot know what was archived, and asks for a backup.
+# Wait until all members are healthy and stream.
 sub settle
 {
 	my ($self) = @_;
 	my $began = now();
-	my ($problem, $has_backup);
+	my $problem;
 
 	return if eval {
 		$self->await('the cluster is healthy', sub {
 			$problem = $self->verdict_problem(max($began, now() - 5));
-			$self->take_backup if $problem =~ /degraded archive_gap$/ && !$has_backup++;
 			$problem ||= 'not all standbys stream'
 				if ($self->try_query($self->last_primary, "SELECT count(*) FROM pg_stat_replication WHERE sync_state = 'quorum'"))[1] ne '2';
 			return !$problem;

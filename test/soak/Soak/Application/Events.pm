@@ -7,11 +7,12 @@ use strict;
 use warnings;
 
 use List::Util qw(max pairkeys shuffle uniq);
+use Soak::Application::Backups;
 use Soak::Application::Judge;
 use Soak::Application::Workload;
 use Soak::Host;
 use Soak::Network;
-use Soak::System qw(now run try_run write_file);
+use Soak::System qw(now run try_run);
 use Time::HiRes qw(sleep);
 
 my $HOME = $Soak::Host::HOME;
@@ -303,15 +304,12 @@ sub with_free_space
 sub with_backlog
 {
 	my ($cluster, $workload, $mb, $work) = @_;
-	my $stalled = "$cluster->{directory}/archive0.stalled";
 
 	$workload->send_consumers_away;
-	write_file($stalled, '');
-	$workload->on_primary('INSERT INTO imports VALUES (NULL); SELECT pg_switch_wal()') for 1 .. 19;
-	my @results = with_free_space($cluster, $mb, $work);
-
-	unlink $stalled;
-	return @results;
+	return Soak::Application::Backups::without_archive($cluster, sub {
+		$workload->on_primary('INSERT INTO imports VALUES (NULL); SELECT pg_switch_wal()') for 1 .. 19;
+		return with_free_space($cluster, $mb, $work);
+	});
 }
 
 sub ballast

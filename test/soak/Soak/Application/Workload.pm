@@ -10,6 +10,7 @@ use warnings;
 
 use FindBin;
 use List::Util qw(min);
+use Soak::Application::Backups;
 use Soak::Application::Judge;
 use Soak::Cluster;
 use Soak::Host;
@@ -277,14 +278,14 @@ sub inspect_worker
 sub inspect_archive
 {
 	my ($self, $began) = @_;
-	my $archive = "$self->{cluster}{directory}/archive0";
 	my $goal = $self->{archive_goals}{$began} //= { segment => $self->on_primary('SELECT pg_walfile_name(pg_switch_wal())') };
 	my $last = $goal->{segment};
+	my $segments = Soak::Application::Backups::segments($self->{cluster});
 
-	return ('pending', "$last is not archived") unless -e "$archive/$last";
+	return ('pending', "$last is not archived") unless grep { $_ eq $last } @$segments;
 	$goal->{archived} //= now();
 	my @missing = Soak::Application::Judge::missing_segments($self->{first_segment} //= $last, $last,
-		read_file("$archive/" . substr($last, 0, 8) . '.history'), [ map { m{([^/]+)$} } glob "$archive/*" ]);
+		Soak::Application::Backups::history($self->{cluster}, $last), $segments);
 
 	return ('ok', '') unless @missing;
 	return (now() > $goal->{archived} + $GRACE ? 'lost' : 'pending', @missing . " segments are missing, beginning with $missing[0]");
@@ -360,6 +361,7 @@ sub start
 {
 	my ($self, $primary) = @_;
 
+	Soak::Application::Backups::start($self->{cluster}, $primary);
 	$self->create_database($primary);
 	$self->{cluster}->add_routes($primary);
 	$self->add_slots($primary);
