@@ -76,6 +76,7 @@ typedef struct Setup
 	bool is_witness;
 	bool is_secure;
 	bool is_added;			/* to a cluster that exists, by "node join" */
+	bool is_from_export;	/* "node join" has written its files */
 	bool may_have_data;		/* it has had this configuration before */
 	CertificateFiles files; /* if is_secure */
 	Services services;
@@ -532,7 +533,7 @@ members_match_store(const Setup *setup)
 
 /* The certificate authority of a running patroni_store is derived from its password. */
 static bool
-running_store_has_password(const Setup *setup)
+store_has_other_password(const Setup *setup)
 {
 	static OwnKeys keys;
 	char path[PATH_MAX];
@@ -543,11 +544,19 @@ running_store_has_password(const Setup *setup)
 	bool is_other = running != NULL && strchr(setup->store.password, ROTATION_SEPARATOR) == NULL &&
 					own_keys_make(&keys, setup->store.password, "DNS:localhost") &&
 					strstr(running, keys.authority) == NULL;
-	Error error;
 
 	free(running);
 	explicit_bzero(&keys, sizeof(keys));
-	if (!is_other)
+	return is_other;
+}
+
+/* "node join" has the password of the cluster, so start() restarts a server that has another. */
+static bool
+accepts_running_store(const Setup *setup)
+{
+	Error error;
+
+	if (setup->is_from_export || !store_has_other_password(setup))
 		return true;
 	error_clear(&error);
 	error_set(&error, "%s is running with another password than that in %s", setup->services.store,
@@ -576,7 +585,7 @@ store_can_run(const Setup *setup)
 	ok &= !own_store_votes(&setup->store) ||
 		  has_space(setup->store.data_dir, DISK_ROOM_MB, DISK_ROOM_MB);
 	if (service_is_running(setup->services.store))
-		return running_store_has_password(setup) && ok;
+		return accepts_running_store(setup) && ok;
 	/* Under Patroni's units, the supervisor runs patroni_store until a separate one starts. */
 	if (setup->services.has_other_layout && has_store_data(setup) &&
 		service_is_running(setup->services.supervisor))
@@ -854,7 +863,7 @@ start(const Setup *setup)
 {
 	char marker[PATH_MAX];
 	/* "node join" is for a DCS that runs */
-	bool may_wait = has_lost_store_data(setup, marker) && setup->ctl->command->run == command_setup;
+	bool may_wait = has_lost_store_data(setup, marker) && !setup->is_from_export;
 	const char *store = runs_store(setup) ? setup->services.store : NULL;
 	const char *supervisor = setup->is_witness ? NULL : setup->services.supervisor;
 
@@ -875,6 +884,9 @@ start(const Setup *setup)
 		return ctl_refuse("nothing was started; run this command again to start the node");
 	if (!adapt_units(setup, store, supervisor))
 		return false;
+	/* A node that was removed has missed the rotations since then. */
+	if (store != NULL && store_has_other_password(setup) && !RUN("systemctl", "try-restart", store))
+		return ctl_refuse("could not restart %s", store);
 	if (!RUN("systemctl", "enable", "--now", "--no-block", store != NULL ? store : supervisor,
 			 store != NULL ? supervisor : NULL))
 		return ctl_refuse("could not start the services; see \"journalctl -u 'patroni_*'\"");
@@ -1214,6 +1226,7 @@ setup_added_node(const Ctl *ctl, const char *path, bool is_witness, bool is_repe
 	setup.path = path;
 	setup.is_witness = is_witness;
 	setup.is_added = true;
+	setup.is_from_export = true;
 	setup.may_have_data = is_repeated;
 	settings_init(&setup.settings);
 	return set_up(&setup);
