@@ -24,6 +24,7 @@
 
 #define UNSEEN_MS 60000 /* for some supervisor to begin */
 #define OUTAGE_MS 60000 /* after which the command no longer waits for the DCS */
+#define RETURN_MS 10000 /* for a held member to publish its key after the end of the operation */
 
 /* What has been printed. */
 typedef struct Printed
@@ -180,6 +181,19 @@ report_end(const json_t *record)
 }
 
 /*
+ * An operation that has failed releases the held members only at its end.  They have no keys until
+ * their supervisors have started again, and the command that the message names needs one of them.
+ */
+static void
+await_a_member(Ctl *ctl, CtlCluster *cluster)
+{
+	int64_t until_ms = clock_now_ms() + RETURN_MS;
+
+	while (cluster->groups[0].n_members == 0 && clock_now_ms() < until_ms)
+		(void) cluster_await(ctl, cluster, until_ms);
+}
+
+/*
  * Print the progress until the operation ends.  Returns the exit code.  Unless "last" is NULL,
  * it receives the record as last read, or NULL, which the caller frees.  Without a group, a Citus
  * cluster is followed in group 0, which ends last.
@@ -205,6 +219,8 @@ operation_follow(Ctl *ctl, json_t **last)
 		if (!rolling_is_running(record))
 		{
 			status = report_end(record);
+			if (status != CTL_EXIT_OK && rolling_has_agents(record))
+				await_a_member(ctl, cluster);
 			break;
 		}
 		if (store_outage_ms(cluster->store) > 0)
