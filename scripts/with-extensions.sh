@@ -4,6 +4,9 @@
 # PostgreSQL 17 of Debian 13.  Their packages are unpacked once, and not installed.  Debian 12 lacks
 # TimescaleDB and pgvector, and its pg_cron runs a job at most once a minute, so those three are built
 # from the source packages of Debian 13.
+#
+# That PostgreSQL 15 lacks the security updates, and loads the libraries that were built for the installed
+# one.  So this also shows whether they need a symbol of a later minor release.
 set -eu
 here=$(dirname "$0")
 # The servers of root's tests run as another user, who may be unable to read the work tree.

@@ -385,8 +385,9 @@ refuse_in_constraint(Oid function)
 	{
 		Form_pg_constraint constraint = (Form_pg_constraint) GETSTRUCT(row);
 		bool is_null;
+		/* The inline heap_getattr() of 15.20 calls a function that earlier minor releases lack. */
 		Datum expression =
-			heap_getattr(row, Anum_pg_constraint_conbin, RelationGetDescr(catalog), &is_null);
+			fastgetattr(row, Anum_pg_constraint_conbin, RelationGetDescr(catalog), &is_null);
 		Oid owner;
 
 		if (is_null)
