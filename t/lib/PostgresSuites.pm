@@ -34,13 +34,14 @@ sub source
 	my $root = "/var/cache/patroni_bgw-tests/source-$package";
 
 	return if $< != 0 || !$release || !-d drivers();
-	if (!-e "$root/complete")
-	{
-		my ($status, @said) = PatroniCluster::run_command(
-			[ 'sh', '-ec', 'umask 022; rm -rf "$1"; scripts/debian-unpack.sh "$0" "$1" "source:$2"; touch "$1/complete"', $release, $root, $package ], timeout => 1800);
 
-		croak "could not get the source of $package: @said" if $status != 0;
-	}
+	# Tests that run at the same time share it.
+	my ($status, @said) = PatroniCluster::run_command([ 'sh', '-ec', <<'END_OF_TEXT', $release, $root, $package ], timeout => 1800);
+umask 022; mkdir -p "${1%/*}"; exec 9> "$1.lock"; flock 9
+[ -e "$1/complete" ] || { rm -rf "$1"; scripts/debian-unpack.sh "$0" "$1" "source:$2"; touch "$1/complete"; }
+END_OF_TEXT
+
+	croak "could not get the source of $package: @said" if $status != 0;
 	return "$root/usr/src/$package";
 }
 
