@@ -1,7 +1,7 @@
 # A primary that hangs without being dead is replaced within its budget and ttl:
 # a postmaster that answers nobody, WAL that does not get to the disk, a disk
 # that stops.  No acknowledged write is lost, the log and the other members say
-# why, and a server that has no connection left is left alone.
+# why, and a server that has no connection left or responds slowly is left alone.
 
 use strict;
 use warnings;
@@ -129,6 +129,18 @@ is_replaced('stopped disk', sub { stop_disk($_[0], 'disk') },
 		@clients = grep { waitpid($_, POSIX::WNOHANG()) == 0 } @clients;
 		return !@clients;
 	}, every_ms => 500);
+
+	# Each new backend responds after two fifths of the timeout, as on a host that is short of CPU time.
+	$leader->sql("ALTER SYSTEM SET pre_auth_delay = ${\ (0.4 * $timeout_s) }");
+	$leader->sql('SELECT pg_reload_conf()');
+	$leader->wait_for_log(qr/parameter "pre_auth_delay" changed/, $offset);
+	my $until_us = PatroniCluster::now_us() + 2e6 * $timeout_s;
+
+	$cluster->wait_for('twice the timeout has passed', sub { PatroniCluster::now_us() > $until_us || $leader->log_text($offset) =~ /is stalled/ },
+		every_ms => 500);
+	unlike($leader->log_text($offset), qr/is stalled|server stalled|Rule "hangs/, 'nor that a server hangs which responds slowly, but within the timeout');
+	$leader->sql('ALTER SYSTEM RESET pre_auth_delay');
+	$leader->sql('SELECT pg_reload_conf()');
 	$steady->stop;
 }
 

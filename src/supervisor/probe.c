@@ -310,33 +310,41 @@ typedef enum Answer
 	ANSWER_UNTRIED,				/* there is nobody to ask, or no way to */
 } Answer;
 
-/* Wait for the socket; false: not in time. */
-static bool
-wait_for(const ProbeSelf *self, int fd, short events, int64_t until_ms)
+/*
+ * The connections of an operation's last tries, the newest first; unused ones have the descriptor -1.
+ * On a busy host each response may take longer than a try, and still come within the budget.
+ */
+typedef struct OpenTries
 {
-	for (;;)
-	{
-		struct pollfd wait = {.fd = fd, .events = events};
-		int64_t		left_ms = until_ms - clock_now_ms();
+	struct pollfd sockets[CONNECT_TRIES + 1];
+} OpenTries;
 
+/* Wait for one of the sockets; false: not in time. */
+static bool
+wait_for(const ProbeSelf *self, struct pollfd *sockets, int count, int64_t until_ms)
+{
+	int64_t		left_ms;
+
+	do
+	{
+		left_ms = until_ms - clock_now_ms();
 		end_if_superseded(self);
-		if (left_ms <= 0)
-			return false;
-		if (poll(&wait, 1, (int) (left_ms < LOOK_MS ? left_ms : LOOK_MS)) > 0)
+		if (poll(sockets, (nfds_t) count, (int) (left_ms < 0 ? 0 : left_ms < LOOK_MS ? left_ms : LOOK_MS)) > 0)
 			return true;
-	}
+	} while (left_ms > 0);
+	return false;
 }
 
-/* Connect, ask, and wait for the first byte, or for the end of the connection. */
+/* Connect and ask.  Adds the connection to "tries" if the question was sent. */
 static Answer
-ask_postmaster(const ProbeSelf *self, const SocketAddress *address, socklen_t length, int64_t until_ms)
+ask_postmaster(const ProbeSelf *self, const SocketAddress *address, socklen_t length, int64_t until_ms,
+			   OpenTries *tries)
 {
 	/* SSLRequest: 8 bytes, and a code that is no version */
 	static const unsigned char request[8] = {0, 0, 0, 8, 0x04, 0xd2, 0x16, 0x2f};
 	Answer		answer = ANSWER_NONE;
 	int			error = 0;
 	socklen_t	error_size = sizeof(error);
-	char		byte;
 	int			fd = socket(address->any.sa_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 
 	if (fd < 0)
@@ -345,7 +353,7 @@ ask_postmaster(const ProbeSelf *self, const SocketAddress *address, socklen_t le
 	{
 		if (errno == EINPROGRESS)
 		{
-			if (!wait_for(self, fd, POLLOUT, until_ms))
+			if (!wait_for(self, &(struct pollfd) {.fd = fd, .events = POLLOUT}, 1, until_ms))
 				goto done;
 			if (getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &error_size) != 0 || error != 0)
 				answer = ANSWER_UNTRIED;
@@ -365,13 +373,55 @@ ask_postmaster(const ProbeSelf *self, const SocketAddress *address, socklen_t le
 	}
 	if (send(fd, request, sizeof(request), MSG_NOSIGNAL) < 0)
 		answer = ANSWER_CAME;	/* it was closed */
-	else if (wait_for(self, fd, POLLIN, until_ms))
+	else
 	{
-		(void) !recv(fd, &byte, 1, 0);
-		answer = ANSWER_CAME;
+		int			oldest = tries->sockets[CONNECT_TRIES].fd;
+
+		memmove(&tries->sockets[1], &tries->sockets[0], CONNECT_TRIES * sizeof(struct pollfd));
+		tries->sockets[0] = (struct pollfd) {.fd = fd, .events = POLLIN};
+		fd = oldest;
 	}
 done:
-	close(fd);
+	if (fd >= 0)
+		close(fd);
+	return answer;
+}
+
+/*
+ * Wait for the first byte on a connection, or for its end.  One operation has as many tries as that
+ * takes: a connection may be lost for reasons of its own.
+ */
+static Answer
+await_response(const ProbeSelf *self, const SocketAddress addresses[2], const socklen_t lengths[2], int64_t try_ms)
+{
+	Answer		answer = ANSWER_NONE;
+	OpenTries	tries;
+	char		byte;
+
+	for (int i = 0; i <= CONNECT_TRIES; i++)
+		tries.sockets[i] = (struct pollfd) {.fd = -1};
+	while (answer == ANSWER_NONE)
+	{
+		int64_t		until_ms = clock_now_ms() + try_ms;
+
+		answer = ANSWER_UNTRIED;
+		for (int i = 0; i < 2 && answer == ANSWER_UNTRIED; i++)
+		{
+			if (lengths[i] == 0)
+				continue;
+			atomic_store(&self->shown->step, i == 0 ? LEASE_STEP_SOCKET : LEASE_STEP_TCP);
+			answer = ask_postmaster(self, &addresses[i], lengths[i], until_ms, &tries);
+		}
+		if (answer == ANSWER_NONE && wait_for(self, tries.sockets, CONNECT_TRIES + 1, until_ms))
+			answer = ANSWER_CAME;
+		if (answer == ANSWER_NONE)
+			atomic_fetch_add(&self->shown->n_tries, 1);
+	}
+	for (int i = 0; i <= CONNECT_TRIES && tries.sockets[i].fd >= 0; i++)
+	{
+		(void) !recv(tries.sockets[i].fd, &byte, 1, 0);
+		close(tries.sockets[i].fd);
+	}
 	return answer;
 }
 
@@ -392,10 +442,6 @@ pause_while_unused(const ProbeSelf *self, int64_t every_ms)
 		pause_ms(self, every_ms);
 }
 
-/*
- * One operation has as many tries as it takes to get an answer: a connection
- * may be lost for reasons of its own.
- */
 static void
 probe_connection(const ProbeSelf *self)
 {
@@ -409,23 +455,8 @@ probe_connection(const ProbeSelf *self)
 		try_ms = CONNECT_TRY_MIN_MS;
 	for (;;)
 	{
-		Answer		answer = ANSWER_NONE;
-
 		begin(self, LEASE_STEP_SOCKET);
-		while (answer == ANSWER_NONE)
-		{
-			answer = ANSWER_UNTRIED;
-			for (int i = 0; i < 2 && answer == ANSWER_UNTRIED; i++)
-			{
-				if (lengths[i] == 0)
-					continue;
-				atomic_store(&self->shown->step, i == 0 ? LEASE_STEP_SOCKET : LEASE_STEP_TCP);
-				answer = ask_postmaster(self, &addresses[i], lengths[i], clock_now_ms() + try_ms);
-			}
-			if (answer == ANSWER_NONE)
-				atomic_fetch_add(&self->shown->n_tries, 1);
-		}
-		end(self, answer == ANSWER_CAME ? 0 : ENOTCONN);
+		end(self, await_response(self, addresses, lengths, try_ms) == ANSWER_CAME ? 0 : ENOTCONN);
 		pause_while_unused(self, every_ms);
 	}
 }
