@@ -323,13 +323,15 @@ typedef struct OpenTries
 static bool
 wait_for(const ProbeSelf *self, struct pollfd *sockets, int count, int64_t until_ms)
 {
-	int64_t		left_ms;
+	int64_t left_ms;
 
 	do
 	{
 		left_ms = until_ms - clock_now_ms();
+		if (left_ms < 0)
+			left_ms = 0;
 		end_if_superseded(self);
-		if (poll(sockets, (nfds_t) count, (int) (left_ms < 0 ? 0 : left_ms < LOOK_MS ? left_ms : LOOK_MS)) > 0)
+		if (poll(sockets, (nfds_t) count, (int) (left_ms < LOOK_MS ? left_ms : LOOK_MS)) > 0)
 			return true;
 	} while (left_ms > 0);
 	return false;
@@ -337,8 +339,8 @@ wait_for(const ProbeSelf *self, struct pollfd *sockets, int count, int64_t until
 
 /* Connect and ask.  Adds the connection to "tries" if the question was sent. */
 static Answer
-ask_postmaster(const ProbeSelf *self, const SocketAddress *address, socklen_t length, int64_t until_ms,
-			   OpenTries *tries)
+ask_postmaster(const ProbeSelf *self, const SocketAddress *address, socklen_t length,
+			   int64_t until_ms, OpenTries *tries)
 {
 	/* SSLRequest: 8 bytes, and a code that is no version */
 	static const unsigned char request[8] = {0, 0, 0, 8, 0x04, 0xd2, 0x16, 0x2f};
@@ -353,7 +355,7 @@ ask_postmaster(const ProbeSelf *self, const SocketAddress *address, socklen_t le
 	{
 		if (errno == EINPROGRESS)
 		{
-			if (!wait_for(self, &(struct pollfd) {.fd = fd, .events = POLLOUT}, 1, until_ms))
+			if (!wait_for(self, &(struct pollfd){ .fd = fd, .events = POLLOUT }, 1, until_ms))
 				goto done;
 			if (getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &error_size) != 0 || error != 0)
 				answer = ANSWER_UNTRIED;
@@ -375,10 +377,10 @@ ask_postmaster(const ProbeSelf *self, const SocketAddress *address, socklen_t le
 		answer = ANSWER_CAME;	/* it was closed */
 	else
 	{
-		int			oldest = tries->sockets[CONNECT_TRIES].fd;
+		int oldest = tries->sockets[CONNECT_TRIES].fd;
 
 		memmove(&tries->sockets[1], &tries->sockets[0], CONNECT_TRIES * sizeof(struct pollfd));
-		tries->sockets[0] = (struct pollfd) {.fd = fd, .events = POLLIN};
+		tries->sockets[0] = (struct pollfd){ .fd = fd, .events = POLLIN };
 		fd = oldest;
 	}
 done:
@@ -392,17 +394,18 @@ done:
  * takes: a connection may be lost for reasons of its own.
  */
 static Answer
-await_response(const ProbeSelf *self, const SocketAddress addresses[2], const socklen_t lengths[2], int64_t try_ms)
+await_response(const ProbeSelf *self, const SocketAddress addresses[2], const socklen_t lengths[2],
+			   int64_t try_ms)
 {
-	Answer		answer = ANSWER_NONE;
-	OpenTries	tries;
-	char		byte;
+	Answer answer = ANSWER_NONE;
+	OpenTries tries;
+	char byte;
 
 	for (int i = 0; i <= CONNECT_TRIES; i++)
-		tries.sockets[i] = (struct pollfd) {.fd = -1};
+		tries.sockets[i] = (struct pollfd){ .fd = -1 };
 	while (answer == ANSWER_NONE)
 	{
-		int64_t		until_ms = clock_now_ms() + try_ms;
+		int64_t until_ms = clock_now_ms() + try_ms;
 
 		answer = ANSWER_UNTRIED;
 		for (int i = 0; i < 2 && answer == ANSWER_UNTRIED; i++)
