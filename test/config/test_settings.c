@@ -613,8 +613,11 @@ test_stores(void **state)
 	assert_string_equal(settings.dcs_driver, "consul");
 	assert_string_equal(settings.dcs_hosts[0], "127.0.0.1:8501");
 	store_refused("etcd3: {}\n", "is required in \"etcd3\"");
-	assert_false(merge("scope: a\nmembers: [192.0.2.1]\netcd3: {host: b}\npostgresql: {data_dir: /d}\n", NULL, NULL));
-	assert_non_null(find_problem(&problems, true, NULL, "no entry of \"members\" is this host's name"));
+	assert_false(
+		merge("scope: a\nmembers: [192.0.2.1]\netcd3: {host: b}\npostgresql: {data_dir: /d}\n",
+			  NULL, NULL));
+	assert_non_null(
+		find_problem(&problems, true, NULL, "no entry of \"members\" is this host's name"));
 	forget(NULL);
 	store_refused("etcd3:\n  url: 10.0.0.1\n", "not a URL");
 	store_refused("", "no DCS is configured");

@@ -677,13 +677,14 @@ begin(Ctl *ctl, const CtlCluster *cluster, json_t *options)
 {
 	RestorePart *parts = calloc((size_t) cluster->n_groups, sizeof(RestorePart));
 	json_t *common = json_pack("{}");
-	bool ok = (parts != NULL || ctl_refuse("out of memory")) &&
-			  admit_sites(ctl, &cluster->groups[0], common);
+	bool ok = parts != NULL && admit_sites(ctl, &cluster->groups[0], common);
 	time_t now = time(NULL);
 	struct tm utc;
 	char suffix[64];
 	int count = 0;
 
+	if (parts == NULL)
+		(void) ctl_fail("out of memory");
 	strftime(suffix, sizeof(suffix), KEPT_RESTORE_SUFFIX "%Y%m%dT%H%M%SZ", gmtime_r(&now, &utc));
 	json_object_set_new(options, "suffix", json_string(suffix));
 	for (int i = 0; ok && i < cluster->n_groups; i++)
