@@ -3,7 +3,8 @@
 # tests under QEMU's user-mode emulation.  No server is started.
 #
 # The arm64 libraries are downloaded from this machine's apt sources and unpacked into
-# $BUILD/arm64/sysroot.  Its packages, package lists and architectures do not change.
+# $BUILD/arm64/sysroot, and QEMU into $BUILD/arm64/qemu.  The machine's package lists and
+# architectures do not change.
 set -eu
 scripts/install-deps.sh arm64
 build=${BUILD:-build}/arm64
@@ -38,6 +39,10 @@ if [ ! -e "$sysroot/complete-$major" ]; then
 	touch "$sysroot/complete-$major"
 fi
 
+# The QEMU of Debian 12 lacks PR_SET_CHILD_SUBREAPER, which the supervisor needs.  That of Debian 13 is linked statically.
+[ -x "$top/qemu/usr/bin/qemu-aarch64" ] || scripts/debian-unpack.sh trixie "$top/qemu" only:qemu-user
+PATH=$top/qemu/usr/bin:$PATH
+
 # pg_config reports directories relative to its own location.
 printf '#!/bin/sh\nexec qemu-aarch64 "%s" "$@"\n' "$sysroot/usr/lib/postgresql/$major/bin/pg_config" > "$top/pg_config"
 chmod 755 "$top/pg_config"
@@ -49,16 +54,8 @@ for program in patroni_supervisor patroni_store patroni_ctl; do
 	qemu-aarch64 "$build/$program" --help > /dev/null
 done
 
-# Debian 12's QEMU rejects this call, on which test_task_tool depends.
-printf '#include <sys/prctl.h>\nint main(void) { return prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) != 0; }\n' |
-	aarch64-linux-gnu-gcc --sysroot="$sysroot" -x c -o "$build/subreaper" -
-
 set --
 for source in test/*/test_*.c; do
-	if [ "$source" = test/supervisor/test_task_tool.c ] && ! qemu-aarch64 "$build/subreaper"; then
-		echo "$source (arm64): this QEMU lacks PR_SET_CHILD_SUBREAPER" | tee -a ${TALLY:+"$TALLY.skips"}
-	else
-		set -- "$@" "$build/${source%.c}"
-	fi
+	set -- "$@" "$build/${source%.c}"
 done
 TESTS='unit (arm64)' UNIT_EMULATOR=qemu-aarch64 scripts/unit.sh "$@"

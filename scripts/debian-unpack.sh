@@ -49,7 +49,7 @@ private_apt apt-get update
 
 # shellcheck disable=SC2046,SC2086 # package names have no spaces
 [ -z "$whole$alone" ] || private_apt apt-get download $whole $alone \
-	$(private_apt apt-cache depends --recurse --important $whole | grep -E '^(lib[a-z0-9.+-]*|zlib1g)$' | grep -v 'perl\|llvm\|libz3')
+	$([ -z "$whole" ] || private_apt apt-cache depends --recurse --important $whole | grep -E '^(lib[a-z0-9.+-]*|zlib1g)$' | grep -v 'perl\|llvm\|libz3')
 for file in ./*.deb; do
 	[ ! -e "$file" ] || dpkg-deb -x "$file" "$root"
 done
