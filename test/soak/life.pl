@@ -135,7 +135,7 @@ sub take_step
 		($operation->{host}) = $cluster->standbys;    # as --discard-old-data requires
 		execute($operation);
 	}
-	$cluster->{labels}{ $_->{Backup} } = 1 for Soak::Life::Backups::listed($cluster);
+	$cluster->{labels}{ $_->{Backup} } = 1 for $cluster->last_primary->list('backup');
 	$cluster->note(sprintf '  %d members have the right rows at %s; %s is the primary, on version %d',
 		scalar $cluster->serving, $cluster->mark->{name}, $cluster->last_primary->{name}, $cluster->{version});
 	return;

@@ -7,6 +7,7 @@ use warnings;
 
 use FindBin;
 use HTTP::Tiny;
+use JSON::PP qw(decode_json);
 use POSIX qw(WNOHANG);
 use Soak::Disk;
 use Soak::Network;
@@ -83,6 +84,14 @@ sub command
 	my ($self, @arguments) = @_;
 
 	return run($self->as_postgres(400), 'patroni_ctl', '-c', $CONFIG, @arguments);
+}
+
+# The rows of "backup list" or "copy list".
+sub list
+{
+	my ($self, $subject) = @_;
+
+	return @{ decode_json($self->command($subject, qw(list -f json))) };
 }
 
 # Whether a load balancer would send clients to the host; $route is a health check such as "primary".

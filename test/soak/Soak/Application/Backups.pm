@@ -4,7 +4,6 @@ package Soak::Application::Backups;
 use strict;
 use warnings;
 
-use JSON::PP qw(decode_json);
 use Soak::System qw(read_file run);
 use Soak::Verdict;
 
@@ -23,20 +22,11 @@ sub create_repository
 	return ('--backup-repository', repository($cluster));
 }
 
-# The oldest first.
-sub listed
-{
-	my ($host) = @_;
-	my @backups = sort { $a->{Backup} cmp $b->{Backup} } @{ decode_json($host->command(qw(backup list -f json))) };
-
-	return @backups;
-}
-
 sub start
 {
 	my ($cluster, $primary) = @_;
 
-	$cluster->await('the first backup exists', sub { scalar listed($primary) });
+	$cluster->await('the first backup exists', sub { scalar $primary->list('backup') });
 	return $cluster->edit_config($primary, { backup => \%SCHEDULE });
 }
 
@@ -71,7 +61,7 @@ sub lost_in
 
 	$cluster->note("recovering $label to the end of the archive");
 	$host->command(qw(copy create --latest --backup), $label);
-	my $socket = decode_json($host->command(qw(copy list -f json)))->[0]{Host};
+	my ($socket) = map { $_->{Host} } $host->list('copy');
 	my $ids = run($host->as_postgres(60), "$ENV{PG_BINDIR}/psql", qw(-XAt -d app -h), $socket, '-c', 'SELECT id FROM orders');
 	my $lost = () = Soak::Verdict::lost_writes([ split /\n/, $ids ], @records);
 
@@ -89,7 +79,7 @@ sub problems
 
 	# A backup ends when its WAL has been archived.
 	$cluster->take_backup;
-	my @backups = listed($primary);
+	my @backups = sort { $a->{Backup} cmp $b->{Backup} } $primary->list('backup');
 
 	$cluster->note(scalar @backups . ' backups are listed');
 	return (map { "$_->{Backup} is not listed as restorable" } grep { !$_->{'Restorable from'} } @backups),

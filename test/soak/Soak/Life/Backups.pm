@@ -4,7 +4,6 @@ package Soak::Life::Backups;
 use strict;
 use warnings;
 
-use JSON::PP qw(decode_json);
 use List::Util qw(first);
 use Soak::Host;
 use Soak::Life::Cluster;
@@ -15,8 +14,6 @@ use Time::HiRes qw(time);
 use Time::Local qw(timegm);
 
 my $SCRATCH = "$Soak::Host::HOME/scratch";
-
-sub listed { my ($cluster) = @_; return @{ decode_json($cluster->last_primary->command(qw(backup list -f json))) }; }
 
 # The last time in a label or a column, on the clock of the records.
 sub clock_time
@@ -73,7 +70,7 @@ sub recover
 sub problems
 {
 	my ($cluster) = @_;
-	my %listed = map { $_->{Backup} => $_ } listed($cluster);
+	my %listed = map { $_->{Backup} => $_ } $cluster->last_primary->list('backup');
 	my @problems = map { "$_ is no longer listed" } grep { !$listed{$_} } sort keys %{ $cluster->{labels} };
 	my @restorable = grep { $_->{'Restorable from'} // 1 } @listed{ sort keys %listed };    # 1.3.0 has no such column
 	my $host = Soak::Host->new(9, @{$cluster}{qw(directory logs)});

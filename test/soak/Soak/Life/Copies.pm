@@ -4,7 +4,6 @@ package Soak::Life::Copies;
 use strict;
 use warnings;
 
-use JSON::PP qw(decode_json);
 use Soak::Host;
 use Soak::Life::Cluster;
 use Soak::Life::Layout;
@@ -19,8 +18,6 @@ sub check_data
 	die join('', map { "$what $_\n" } @problems) if @problems;    ## no critic (RequireCarping)
 	return $cluster->note("  $what has the right rows");
 }
-
-sub copies_on { my ($host) = @_; return @{ decode_json($host->command(qw(copy list -f json))) }; }
 
 sub copy
 {
@@ -41,7 +38,7 @@ sub copy_to
 		my $host = $command->{host};
 
 		return unless $host->is_member;
-		my ($copy) = copies_on($host);
+		my ($copy) = $host->list('copy');
 		my $is_running = $copy && $copy->{State} eq 'running';
 
 		die "the copy was created, but is not running\n" if $outcome eq 'succeeded' && !$is_running && !$cluster->{is_disturbed};
@@ -51,7 +48,7 @@ sub copy_to
 			check_data($cluster, 'the copy', $host, $mark);
 		}
 		$cluster->command($host, qw(copy remove))->outcome if $copy;
-		die "the copy was not removed\n" if copies_on($host);
+		die "the copy was not removed\n" if $host->list('copy');
 	} };
 }
 

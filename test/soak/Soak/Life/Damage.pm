@@ -4,7 +4,6 @@ package Soak::Life::Damage;
 use strict;
 use warnings;
 
-use Soak::Life::Backups;
 use Soak::Life::Copies;
 use Soak::Life::Plan;
 use Soak::System qw(run);
@@ -35,7 +34,7 @@ sub check_unusable
 	die "no copy could be made without $label\n" unless $command->succeeded;
 	$copy->{conclude}->($command->outcome, $command);
 	die "no usable backup follows $label\n" unless $cluster->command($host, qw(backup now))->succeeded;
-	my ($row) = grep { $_->{Backup} eq $label } Soak::Life::Backups::listed($cluster);
+	my ($row) = grep { $_->{Backup} eq $label } $cluster->last_primary->list('backup');
 	die "$label is not listed as failed\n" if $row->{Verified} ne 'failed' || $row->{'Restorable to'};
 	return;
 }
