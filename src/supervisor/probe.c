@@ -319,9 +319,9 @@ typedef struct OpenTries
 	struct pollfd sockets[CONNECT_TRIES + 1];
 } OpenTries;
 
-/* Wait for one of the sockets; false: not in time. */
+/* Wait for a response to one of the tries; false: not in time. */
 static bool
-wait_for(const ProbeSelf *self, struct pollfd *sockets, int count, int64_t until_ms)
+wait_for(const ProbeSelf *self, OpenTries *tries, int64_t until_ms)
 {
 	int64_t left_ms;
 
@@ -331,7 +331,8 @@ wait_for(const ProbeSelf *self, struct pollfd *sockets, int count, int64_t until
 		if (left_ms < 0)
 			left_ms = 0;
 		end_if_superseded(self);
-		if (poll(sockets, (nfds_t) count, (int) (left_ms < LOOK_MS ? left_ms : LOOK_MS)) > 0)
+		if (poll(tries->sockets, CONNECT_TRIES + 1, (int) (left_ms < LOOK_MS ? left_ms : LOOK_MS)) >
+			0)
 			return true;
 	} while (left_ms > 0);
 	return false;
@@ -345,33 +346,28 @@ ask_postmaster(const ProbeSelf *self, const SocketAddress *address, socklen_t le
 	/* SSLRequest: 8 bytes, and a code that is no version */
 	static const unsigned char request[8] = {0, 0, 0, 8, 0x04, 0xd2, 0x16, 0x2f};
 	Answer		answer = ANSWER_NONE;
-	int			error = 0;
-	socklen_t	error_size = sizeof(error);
 	int			fd = socket(address->any.sa_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 
 	if (fd < 0)
 		return ANSWER_UNTRIED;
 	while (connect(fd, &address->any, length) != 0)
 	{
+		/* with TCP, the next call has the result (connect(2)) */
 		if (errno == EINPROGRESS)
-		{
-			if (!wait_for(self, &(struct pollfd){ .fd = fd, .events = POLLOUT }, 1, until_ms))
-				goto done;
-			if (getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &error_size) != 0 || error != 0)
-				answer = ANSWER_UNTRIED;
-			if (answer == ANSWER_UNTRIED)
-				goto done;
-			break;
-		}
+			continue;
 		/* the queue of connections that nobody has accepted is full */
-		if (errno != EAGAIN && errno != EINTR)
+		if (errno != EAGAIN && errno != EALREADY && errno != EINTR)
 		{
 			answer = ANSWER_UNTRIED;
 			goto done;
 		}
 		if (clock_now_ms() >= until_ms)
 			goto done;
-		pause_ms(self, BACKLOG_PAUSE_MS);
+		if (wait_for(self, tries, clock_now_ms() + BACKLOG_PAUSE_MS))
+		{
+			answer = ANSWER_CAME;
+			goto done;
+		}
 	}
 	if (send(fd, request, sizeof(request), MSG_NOSIGNAL) < 0)
 		answer = ANSWER_CAME;	/* it was closed */
@@ -415,7 +411,7 @@ await_response(const ProbeSelf *self, const SocketAddress addresses[2], const so
 			atomic_store(&self->shown->step, i == 0 ? LEASE_STEP_SOCKET : LEASE_STEP_TCP);
 			answer = ask_postmaster(self, &addresses[i], lengths[i], until_ms, &tries);
 		}
-		if (answer == ANSWER_NONE && wait_for(self, tries.sockets, CONNECT_TRIES + 1, until_ms))
+		if (answer == ANSWER_NONE && wait_for(self, &tries, until_ms))
 			answer = ANSWER_CAME;
 		if (answer == ANSWER_NONE)
 			atomic_fetch_add(&self->shown->n_tries, 1);

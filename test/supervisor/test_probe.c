@@ -371,12 +371,52 @@ lock_ends_with_the_supervisor(void **state)
 
 #define TEST(name)	cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
+static bool
+has_tried_once(void)
+{
+	return atomic_load(&shown(LEASE_PROBE_CONNECTION)->n_tries) >= 1;
+}
+
+/* The response to the first try counts at once, although the second finds the queue full. */
+static void
+full_queue(void **state)
+{
+	struct sockaddr_un address;
+	socklen_t length = sizeof(address);
+	const int64_t try_ms = 3000;
+	int64_t begun_ms;
+	int clients[2];
+	int fd;
+
+	(void) state;
+	settings.health_connect_timeout_ms = 3 * try_ms;
+	listen_here();
+	wait_until(connection_is_tried);
+	begun_ms = atomic_load(&shown(LEASE_PROBE_CONNECTION)->begun_ms);
+	assert_int_equal(poll(&(struct pollfd){ .fd = listener, .events = POLLIN }, 1, PATIENCE_MS), 1);
+	fd = accept(listener, NULL, NULL);
+	assert_int_equal(getsockname(listener, (struct sockaddr *) &address, &length), 0);
+	for (int i = 0; i < 2; i++)
+	{
+		clients[i] = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+		assert_int_equal(connect(clients[i], (struct sockaddr *) &address, length), 0);
+	}
+	wait_until(has_tried_once);
+	assert_int_equal(send(fd, "N", 1, MSG_NOSIGNAL), 1);
+	wait_until(has_answer);
+	assert_true(atomic_load(&shown(LEASE_PROBE_CONNECTION)->done_ms) < begun_ms + 2 * try_ms);
+	close(clients[0]);
+	close(clients[1]);
+	close(fd);
+}
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(disk),
 		TEST(silence),
+		TEST(full_queue),
 		TEST(sleeping_postmaster),
 		TEST(nobody_listens),
 		TEST(switched_off),
