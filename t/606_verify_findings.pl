@@ -44,7 +44,20 @@ like(join(' ', PatroniCluster::run_command([ 'sh', '-c', 'ulimit -Sn 32 && exec 
 is($cluster->key_json('backup')->{notes}{$label}{verify_error}, undef, '... and is not recorded as damage');
 like(ctl($node, qw(edit-config --force --set backup.options.process-max=1)), qr/^0 /, 'it gets one worker again');
 
-like(verify_after('ALTER DATABASE template1 RESET ALL', 'CREATE TABLE broken AS SELECT 1',
+# Somebody frees space while pgBackRest writes the files, or while the server uses them.
+like(verify_after('ALTER DATABASE template1 RESET ALL'), qr/^0 /, 'the backup is intact');
+my %has_begun = (restore => 'compgen -G "*/data/base/*/1255"', replay => 'grep -qs "redo starts" ./*.log');
+for my $step (sort keys %has_begun)
+{
+	my $scratch = PatroniCluster::make_directory("$cluster->{base}/$step");
+	my $script = qq{patroni_ctl -c "\$0" backup verify --directory . & until $has_begun{$step} || ! kill -0 \$!; do sleep 0.01; done; mv ./*/data removed; wait \$!};
+
+	like(join(' ', PatroniCluster::run_command([ qw(env -C), $scratch, qw(bash -c), $script, $node->{yaml} ])),
+		qr/^1 .*could not check backup/s, "verification is inconclusive if its directory is removed during the $step");
+	is($cluster->key_json('backup')->{notes}{$label}{verify_error}, undef, '... and that is not recorded as damage');
+}
+
+like(verify_after('CREATE TABLE broken AS SELECT 1',
 		q{UPDATE pg_class SET relfrozenxid = txid_current()::text::xid WHERE relname = 'broken'}),
 	qr/^1 .*failed verification: pg_amcheck reports errors/s, 'a damaged table fails verification');
 ok($cluster->key_json('backup')->{notes}{$label}{verify_error}, '... which is recorded');

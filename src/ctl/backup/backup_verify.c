@@ -68,6 +68,7 @@ typedef struct Verification
 	bool lacks_later_wal; /* the backup itself has reached consistency */
 	bool is_unrestorable; /* pgBackRest could not restore its files */
 	json_t *earlier;	  /* owned; notes for the backups that it depends on, by label */
+	bool is_restored;	  /* its files were complete in the scratch directory */
 	bool is_scheduled;
 	int printed_percent;
 	Error shortage; /* of space, which has canceled the restore; no message = none */
@@ -232,23 +233,26 @@ watch_restore(void *context, int percent)
 /*
  * Does this result of "restore" concern the backup's files?  The other errors are those of this
  * host or of the connection, such as a killed worker or a timeout.  After a success, the fault is
- * in the restored pg_control.
+ * in the restored pg_control.  An error of the file system names the file that it concerns.
  */
 static bool
-blames_files(int wait_status, const Error *error)
+blames_files(const Verification *run, int wait_status, const Error *error)
 {
+	bool is_in_repository = strstr(error->message, run->scratch) == NULL;
+
 	switch (WIFEXITED(wait_status) ? WEXITSTATUS(wait_status) : -1)
 	{
 		case 0:
 		case PGBACKREST_EXIT_ASSERT:
 		case PGBACKREST_EXIT_CHECKSUM:
 		case PGBACKREST_EXIT_FORMAT:
-		case PGBACKREST_EXIT_MISSING:
 		case PGBACKREST_EXIT_CRYPTO:
 			return true;
+		case PGBACKREST_EXIT_MISSING:
+			return is_in_repository;
 		case PGBACKREST_EXIT_OPEN:
 		case PGBACKREST_EXIT_READ:
-			return strstr(error->message, strerror(EIO)) != NULL;
+			return is_in_repository && strstr(error->message, strerror(EIO)) != NULL;
 		default:
 			return false;
 	}
@@ -277,9 +281,10 @@ restore_files(Verification *run, Error *error)
 	if (!pgbackrest_attempt(&run->settings, words, &watch, NULL, &status, error) ||
 		!control_file_load(run->settings.data_dir, &control, error))
 	{
-		run->is_unrestorable = blames_files(status, error);
+		run->is_unrestorable = blames_files(run, status, error);
 		return found(run, run->is_unrestorable ? FINDING_UNREADABLE : FINDING_NONE);
 	}
+	run->is_restored = true;
 	return scratch_configure(&(ScratchRecovery){ .source = &run->settings,
 												 .settings = "fsync = off\n" VERIFY_LOG_SETTINGS },
 							 error);
@@ -412,6 +417,17 @@ is_still_listed(const Verification *run, Error *error)
 	return is_listed || error_set(error, "it is no longer in the repository");
 }
 
+/* Somebody who needs the space may have removed them. */
+static bool
+still_has_files(const Verification *run, Error *error)
+{
+	char path[PATH_MAX];
+
+	snprintf(path, sizeof(path), "%s/data/PG_VERSION", run->scratch);
+	return !run->is_restored || access(path, F_OK) == 0 ||
+		   error_set(error, "the restored files were removed from \"%s\"", run->scratch);
+}
+
 /* After a failure: is the backup at fault?  If not, "error" gets the cause, where that is known. */
 static bool
 is_damaged(const Verification *run, Error *error)
@@ -431,7 +447,8 @@ is_damaged(const Verification *run, Error *error)
 		*error = run->shortage;
 		return false;
 	}
-	if (!has_room(run, RESERVE_BYTES / 2, error) || !is_still_listed(run, error))
+	if (!still_has_files(run, error) || !has_room(run, RESERVE_BYTES / 2, error) ||
+		!is_still_listed(run, error))
 		return false;
 	if (run->finding == FINDING_UNREADABLE || log.has_damage)
 		return true;
