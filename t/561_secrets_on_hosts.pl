@@ -197,6 +197,17 @@ sub removal
 	$hosts->on(3, 'patroni_ctl node join', input => $hosts->on(1, 'patroni_ctl node export 10.0.0.3'));
 	@nodes = (1, 2, 3);
 	settle('after it was admitted again');
+
+	# This time it cannot learn of its removal, so its supervisor keeps running.
+	$hosts->on(1, 'patroni_ctl switchover --force --candidate 10.0.0.1') if leader() == 3;
+	$hosts->power_off(3);
+	soon('the member is down again', qr/^0 (?!.*10\.0\.0\.3\t.*(?:running|streaming))/s, 1, 'patroni_ctl list -f tsv');
+	$hosts->on(1, "patroni_ctl node remove 10.0.0.3 --force && $rotate all");
+	$hosts->boot(3);
+	soon('its supervisor is refused by the DCS', qr/^0 /, 3, 'journalctl -b -u patroni_supervisor@main | grep "certificate problem"');
+	$hosts->on(1, 'patroni_ctl node add 10.0.0.3');
+	$hosts->on(3, 'patroni_ctl node join', input => $hosts->on(1, 'patroni_ctl node export 10.0.0.3'));
+	settle('after a node was admitted again that was off during the rotation');
 	return;
 }
 

@@ -166,6 +166,24 @@ follow_key(Supervisor *supervisor, const ClusterKey *key)
 	return is_settled;
 }
 
+/* A node that has missed a rotation of the DCS password gets the new one from "node join". */
+static void
+follow_local_copy(Supervisor *supervisor)
+{
+	json_t *state;
+	Error error;
+
+	if (host_store_is_reachable(supervisor->host) || supervisor->is_over ||
+		clock_now_ms() < supervisor->rotation.copy_ms)
+		return;
+	supervisor->rotation.copy_ms = clock_now_ms() + RECHECK_MS;
+	state = rotation_load(document_of(supervisor->local_document), supervisor->config_path, NULL);
+	if (number_of(state, "serial") > rotation_watch_serial(supervisor) &&
+		!apply_state(supervisor, state, &error))
+		log_error(LOG_LEVEL_WARNING, &error);
+	json_decref(state);
+}
+
 static void
 answer_holder(Supervisor *supervisor, const ClusterKey *ack)
 {
@@ -263,6 +281,7 @@ rotation_watch_turn(Supervisor *supervisor)
 
 	start_delayed_clone(supervisor);
 	answer_holders(supervisor);
+	follow_local_copy(supervisor);
 	if (!host_key(supervisor->host, ROTATION_KEY, &key))
 		key = (ClusterKey){ 0 };
 	if (host_view(supervisor->host) == NULL || supervisor->is_over ||

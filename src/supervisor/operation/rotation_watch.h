@@ -17,6 +17,7 @@ typedef struct RotationWatch
 	uint64_t version;		 /* of the key when it was last read */
 	uint64_t warned_version; /* the last one for which a failure was logged */
 	int64_t due_ms;			 /* when it is read again even if it has not changed */
+	int64_t copy_ms;		 /* when the local copy is next read while the DCS is unreachable */
 	int64_t answer_ms;		 /* when requests for the key are next looked for */
 	int64_t asked_ms;		 /* since when this member asks for the key; 0: it does not */
 	bool has_clone;			 /* "clone" waits for that key */
