@@ -142,7 +142,8 @@ check_cluster(const CtlGroup *group, const char *name)
 
 		if (strcmp(member->product_version, PATRONI_BGW_VERSION) != 0)
 			return ctl_refuse("member \"%s\" does not run patroni_bgw " PATRONI_BGW_VERSION
-							  ": upgrade or stop it",
+							  ": upgrade or stop it. If its packages are upgraded, load them with "
+							  "\"patroni_ctl restart CLUSTER --rolling\"",
 							  member->name);
 	}
 	return true;
