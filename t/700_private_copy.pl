@@ -63,6 +63,9 @@ like(ctl($node, 'copy', @$_), qr/^2 /, "usage error: copy @$_") for ['create'], 
 like(ctl($node, qw(copy remove)), qr/^1 .*has no copy "past"/s, 'an unknown copy cannot be removed');
 like(ctl($node, qw(copy create --latest --directory), $node->{data_directory}), qr/^1 .*inside the data directory/s, 'the data directory is refused');
 like(ctl($node, qw(copy create --name missing)), qr/^1 (?!.*Restoring).*the target is not in the WAL/s, 'so is an unknown target, before the fetch');
+$cluster->mount_tmpfs("$node->{directory}/tiny", '512k') or die;
+like(ctl($node, qw(copy create --time), $time, '--directory', "$node->{directory}/tiny"),
+	qr/^1 (?!.*not in the WAL).*could not write a copy of segment .*repo1: .*Hint: Check the free space on the volume of ".*tiny/s, 'a volume without space for a segment is not taken for missing WAL');
 
 my @create = (qw(copy create --database shop --time), $time);
 my $gate = "$cluster->{gate}.fetch";

@@ -28,6 +28,23 @@ archive_reader_report(void *reader, int percent)
 	return self->recovery->progress(self->recovery->context, text);
 }
 
+/* An error that names the local copy says nothing about the archive.  Returns false. */
+static bool
+report_failure(ArchiveReader *reader, Error *error)
+{
+	char directory[PATH_MAX];
+	char real[PATH_MAX];
+
+	if (strstr(error->message, reader->path) == NULL)
+		return error_wrap(error, "could not read segment %s", reader->segment);
+	error_wrap(error, "could not write a copy of segment %s", reader->segment);
+	error_hint(error, "Check the free space on the volume of \"%s\", and repeat the command.",
+			   realpath(backup_path(reader->source, "", directory), real) != NULL ? real
+																				  : directory);
+	reader->obstacle = *error;
+	return false;
+}
+
 /* For a segment that is missing, pgBackRest has no output and creates no file. */
 static bool
 fetch_from(ArchiveReader *reader, uint32_t timeline, Error *error)
@@ -44,7 +61,7 @@ fetch_from(ArchiveReader *reader, uint32_t timeline, Error *error)
 	if (!archive_reader_report(reader, 0))
 		return error_set(error, "canceled");
 	if ((output = pgbackrest_capture(reader->source, words, &watch, false, error)) == NULL)
-		return error_wrap(error, "could not read segment %s", reader->segment);
+		return report_failure(reader, error);
 	free(output);
 	return access(reader->path, F_OK) == 0 ||
 		   error_set(error, "segment %s is not in the repository", reader->segment);

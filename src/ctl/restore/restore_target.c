@@ -177,7 +177,9 @@ restore_find_target(const Recovery *recovery, const Settings *source, bool may_c
 		 restore_plan_revise(plan, source, false, &search.reader.history, error) &&
 		 (strcmp(kind, "latest") == 0 ? find_end(&search, &control, plan, error)
 									  : find_target(&search, &control, plan, may_choose, error));
-	if (!ok && search.is_short)
+	if (!ok && search.reader.obstacle.message[0] != '\0')
+		*error = search.reader.obstacle;
+	else if (!ok && search.is_short)
 		restore_left_hint(recovery->settings, error);
 	free(search.reader.history.entries);
 	if (search.reader.is_done && search.replay > search.stop)

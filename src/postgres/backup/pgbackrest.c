@@ -248,6 +248,21 @@ pgbackrest_configure(const Settings *settings, Error *error)
 
 /* --- commands --- */
 
+/* After an error that ends with a colon, the cause follows on a line "repo1: ...". */
+static void
+add_cause(Error *error, const char *line)
+{
+	size_t length = strlen(error->message);
+
+	line += strspn(line, " ");
+	if (length > 0 && error->message[length - 1] == ':' && text_after(line, "repo") != NULL)
+	{
+		const Error first = *error;
+
+		error_set(error, "%s %s", first.message, line);
+	}
+}
+
 /* A file is logged as "DETAIL: backup file NAME (8KB, 12.34%) ...". */
 static void
 take_line(Output *output, const char *line)
@@ -266,6 +281,8 @@ take_line(Output *output, const char *line)
 		error_set(&output->error, "%s", message + strlen("ERROR: "));
 	else if (hint != NULL && output->error.hint[0] == '\0')
 		error_hint(&output->error, "%s", hint + strlen("HINT: "));
+	else
+		add_cause(&output->error, line);
 }
 
 /* False at the end of the output. */
