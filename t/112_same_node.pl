@@ -70,4 +70,20 @@ is($cluster->key_json("members/$standby->{name}")->{api_url}, "$cluster->{scheme
 	'at its new address');
 is($leader->rest('/primary')->{status}, 200, 'the leader leads');
 
+# --- it is rebuilt without data, and its former key cannot expire because the DCS is down ---
+
+my $offset = $standby->log_size;
+
+$moved->kill9;
+$standby->start;
+$standby->wait_for_log(qr/waiting for the previous member key of this name to expire/, $offset);
+$cluster->stop_etcd;
+my $until_us = PatroniCluster::now_us() + 75e6;
+
+$cluster->wait_for('more than twice ttl has passed', sub { PatroniCluster::now_us() > $until_us }, timeout => 240, every_ms => 1000);
+unlike($standby->log_text($offset), qr/there is already a member/, 'an outage of the DCS is not taken for another node that renews the key');
+$cluster->start_etcd;
+ok($cluster->wait_for('it has its key', sub { (($cluster->key_json("members/$standby->{name}") // {})->{api_url} // '') =~ /:$standby->{rest_port}\b/ }, timeout => 240),
+	'it is a member again when the DCS has returned');
+
 done_testing();

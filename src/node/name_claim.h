@@ -39,7 +39,7 @@ typedef struct NameClaim
 	const char *api_url;			   /* likewise */
 	bool (*is_local)(const char *url); /* is that address one of this host?  NULL = no */
 	NameAnswer answer;
-	int64_t waited_ms; /* since the key was first seen */
+	int64_t waited_ms; /* since the key was first seen, or since the last outage of the DCS */
 	int64_t ttl_ms;
 } NameClaim;
 

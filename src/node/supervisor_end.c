@@ -369,7 +369,8 @@ supervisor_end_check_name(SupervisorEnd *end, bool (*is_local)(const char *url),
 		return NAME_IS_FREE;
 	if (name->is_asking || host_view(end->host) == NULL)
 		return NAME_ASK;
-	if (name->since_ms == 0)
+	/* No key expires during an outage, and afterward each has a whole ttl again. */
+	if (name->since_ms == 0 || !host_store_is_reachable(end->host))
 		name->since_ms = now_ms;
 	claim.waited_ms = now_ms - name->since_ms;
 	verdict = judge_name(end, &claim);

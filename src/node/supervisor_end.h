@@ -63,7 +63,7 @@ typedef struct NameQuestion
 	bool has_told;	   /* that it waits */
 	NameAnswer answer; /* who answered last at the address in the store */
 	int64_t asked_ms;
-	int64_t since_ms; /* the cluster was first seen; 0 = not yet */
+	int64_t since_ms; /* the cluster has been seen without an outage since; 0 = not yet */
 } NameQuestion;
 
 /* All zero at first, but for the first lines. */
