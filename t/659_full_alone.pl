@@ -56,15 +56,20 @@ like($node->wait_for_finding('own_archive_gap'), qr/discarded WAL before/, 'so d
 $node->sql(q{SELECT pg_drop_replication_slot('feed'), pg_backup_start('new', true); SELECT FROM pg_backup_stop(false)});
 $cluster->is_soon(sub { $node->findings->{own_archive_gap} // 'gone' }, 'gone', '... until there is a new base backup');
 
-# The files of a cursor stay while its session is idle.
+# The files of a cursor stay while its session is idle.  The volume fills to the last block, and the reserve is released late.
 leave(12);
+$cluster->wait_for('the reserve is allocated', sub { SmallDisks::free_mb($node) <= 9 });
+my ($holder) = grep { PatroniCluster::slurp("/proc/$_/comm") =~ /^patroni_verify/ } $node->pids('all');
 my $offset = $node->log_size;
+
+sub await_log { my ($text) = @_; return qq{timeout 60 sh -c "until tail -c +$offset $node->{log} | grep -q '$text'; do sleep 0.2; done"}; }
+
 my $rows = q{SELECT repeat('x', 100000), pg_sleep(0) FROM generate_series(1, 60)};
 like(error_of(<<"END"), qr/53100: terminating connection because a volume/, 'a session that keeps its temporary files is terminated');
 SET work_mem = '64kB';
 DECLARE kept CURSOR WITH HOLD FOR $rows;
-\\! dd if=/dev/zero of=$node->{directory}/small/other bs=1M count=\$((\$(df -m --output=avail $node->{directory}/small | tail -n 1) - 1)) oflag=append conv=notrunc status=none; fallocate -l 1M $node->{directory}/small/last 2> /dev/null
-\\! timeout 60 sh -c "until tail -c +$offset $node->{log} | grep -q 'terminating connection because'; do sleep 0.2; done"
+\\! kill -STOP $holder; dd if=/dev/zero of=$node->{directory}/small/last bs=4k 2> /dev/null
+\\! ${\ await_log('canceling the statement') }; kill -CONT $holder; ${\ await_log('terminating connection because') }
 SELECT 1;
 END
 accepts_writes();

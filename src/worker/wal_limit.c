@@ -422,6 +422,20 @@ apply_remedy(Worker *worker, Volume *volume, const WalHolders *holders, int64 no
 }
 
 /*
+ * A checkpoint that cannot write its files crashes the server.  The process that holds the reserve
+ * releases a half when it sees set_full(), but its figure is outdated if the supervisor has exited.
+ */
+static bool
+awaits_reserve(const LeaseHealth *health)
+{
+	int64 held_bytes = atomic_load(&health->held_bytes);
+
+	return held_bytes > wal_volume.plan.reserve_bytes / 2 &&
+		   wal_volume.use.free_bytes - held_bytes < wal_segment_size &&
+		   wal_volume.use.short_ms < PATIENCE_MS;
+}
+
+/*
  * Each checkpoint makes archive_timeout begin another segment, so a primary takes one only if
  * that removes files, or if max_wal_size is too large for the volume.  A restartpoint writes no
  * WAL, and does nothing without a new checkpoint of the primary.
@@ -460,7 +474,7 @@ act(Worker *worker, const WalHolders *holders, int64 now_ms)
 				 full->plan.rejects && full->plan.rule->remedy == REMEDY_FAIL_OVER);
 	lease_text_write(&health->holder, holders->name);
 	wal_holders_report_idle(worker, holders);
-	if (is_tight)
+	if (is_tight && !awaits_reserve(health))
 		remove_wal(holders, worker->end.look.now.is_in_recovery, now_ms);
 	apply_remedy(worker, &wal_volume, holders, now_ms);
 	if (!wal_volume.use.has_data)
