@@ -15,7 +15,8 @@
 #include "cluster/text.h"
 
 #define FIRST_DELAY_S		86400 /* the first backup is usually of an empty cluster */
-#define RETRY_S				21600
+#define RETRY_MIN_S			60
+#define RETRY_MAX_S			21600
 #define INTERRUPTED_RETRY_S 900
 
 static int64_t
@@ -92,15 +93,28 @@ is_time(const BackupFacts *facts)
 	return at != 0 && facts->now >= at;
 }
 
-/* An interruption also delays the next attempt, because the verification may have caused it. */
+/*
+ * After a failure, the pause is as long as the verification was overdue by then.  So it doubles
+ * each time, and is longer after an attempt that took long.  An interruption also delays the next
+ * attempt, because the verification may have caused it.
+ */
+static int64_t
+retry_seconds(const BackupFacts *facts, const json_t *attempt)
+{
+	int64_t overdue = number_of(attempt, "at") - backup_verification_at(facts);
+
+	if (text_of(attempt, "message")[0] == '\0')
+		return INTERRUPTED_RETRY_S;
+	return overdue < RETRY_MIN_S ? RETRY_MIN_S : overdue > RETRY_MAX_S ? RETRY_MAX_S : overdue;
+}
+
 static bool
 awaits_retry(const BackupFacts *facts, const json_t *attempt)
 {
 	return strcmp(text_of(attempt, "directory"), text_of(facts->section, "verify_directory")) ==
 			   0 &&
 		   llabs(facts->now - number_of(attempt, "at")) <
-			   at_most_interval(
-				   facts, text_of(attempt, "message")[0] != '\0' ? RETRY_S : INTERRUPTED_RETRY_S);
+			   at_most_interval(facts, retry_seconds(facts, attempt));
 }
 
 /* Should this member begin now?  The standby with the oldest attempt does, then the first by name. */

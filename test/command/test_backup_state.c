@@ -295,10 +295,24 @@ one_standby_verifies(void **state)
 	assert_string_equal(verifier_at(DAY), "c");
 	attempt("c", false, "");
 	assert_string_equal(verifier_at(DAY), "");
-	assert_string_equal(verifier_at(DAY + HOUR), "c");
 	attempt("c", false, "no room");
-	assert_string_equal(verifier_at(DAY + 5 * HOUR), " backup_unverified");
-	assert_string_equal(verifier_at(DAY + 6 * HOUR), "b backup_unverified");
+
+	/* a short fault is retried soon, and a lasting one less and less often */
+	assert_string_equal(verifier_at(DAY + 59), " backup_unverified");
+	assert_string_equal(verifier_at(DAY + 60), "b backup_unverified");
+	assert_string_equal(verifier_at(DAY + HOUR), "b backup_unverified");
+	attempt("b", false, "no room");
+	attempt("c", false, "no room");
+	assert_string_equal(verifier_at(DAY + 2 * HOUR - 1), " backup_unverified");
+	assert_string_equal(verifier_at(DAY + 2 * HOUR), "b backup_unverified");
+	assert_string_equal(verifier_at(3 * DAY), "b backup_unverified");
+	attempt("b", false, "no room");
+	attempt("c", false, "");
+	assert_string_equal(verifier_at(3 * DAY + 899), "");
+	assert_string_equal(verifier_at(3 * DAY + 900), "c");
+	attempt("c", false, "no room");
+	assert_string_equal(verifier_at(3 * DAY + 6 * HOUR - 1), " backup_unverified");
+	assert_string_equal(verifier_at(3 * DAY + 6 * HOUR), "b backup_unverified");
 	json_object_del(key, "verifiers");
 	json_object_set_new(key, "verification",
 						json_pack("{s:I}", "at", (json_int_t) (MIDNIGHT + 2 * DAY)));
