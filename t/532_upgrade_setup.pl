@@ -67,6 +67,8 @@ sub change_release
 		is_healthy($host, "with the $name supervisor on node $host");
 		is(passwords($host), $before, "node $host has the rotated passwords");
 	}
+	like(join(' ', $hosts->try_on(1, 'patroni_ctl restore --latest --force')), qr/^1 .*does not run patroni_bgw .*--rolling/s, 'a restore is refused, and names the next step')
+	  if $name eq 'new';
 	like($hosts->on(1, $page->fetch('Upgrading patroni_bgw', 'patroni_ctl restart') . ' --force'), qr/Success/, 'the servers are restarted');
 	if ($extension_sql) { $hosts->on(leader(), $superuser, input => $extension_sql); }
 	else { step(leader(), 'runuser'); }

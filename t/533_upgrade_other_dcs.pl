@@ -60,8 +60,6 @@ sub change_release
 	replace($_, $release) for $cluster->standbys_of($former);
 	my ($candidate) = @{ $cluster->wait_until_synchronous };
 
-	like(ctl($candidate, qw(restore --force --latest)), qr/^1 .*"$former->{name}" does not run .*--rolling/s, 'a restore of mixed releases is refused, with the remedy')
-		if $release eq 'new';
 	like(ctl($former, qw(switchover --force --candidate), $candidate->{name}), qr/^0 /, "the primary hands over to a member of $version");
 	$cluster->wait_for_leader(is => $candidate);
 	$cluster->settle;
