@@ -5,6 +5,7 @@
  *
  *-------------------------------------------------------------------------
  */
+#include <arpa/inet.h>
 #include <errno.h>
 #include <poll.h>
 #include <setjmp.h>
@@ -369,6 +370,35 @@ lock_ends_with_the_supervisor(void **state)
 	lease_page_unlink(name);
 }
 
+/* A server without a Unix socket is probed over TCP. */
+static void
+tcp_only(void **state)
+{
+	struct sockaddr_in address = { .sin_family = AF_INET, .sin_addr = { htonl(INADDR_LOOPBACK) } };
+	socklen_t length = sizeof(address);
+	char path[200];
+	FILE *file;
+
+	(void) state;
+	listener = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+	assert_int_equal(bind(listener, (struct sockaddr *) &address, length), 0);
+	assert_int_equal(getsockname(listener, (struct sockaddr *) &address, &length), 0);
+	path_of("postmaster.pid", path);
+	file = fopen(path, "w");
+	assert_non_null(file);
+	fprintf(file, "%d\n%s\n1700000000\n%d\n\n127.0.0.1\n123 456\nready   \n", (int) postmaster,
+			directory, ntohs(address.sin_port));
+	fclose(file);
+	wait_until(has_nobody_to_ask);
+
+	/* the third try finds the queue full */
+	assert_int_equal(listen(listener, 1), 0);
+	wait_until(has_tried_twice);
+	assert_false(has_answer());
+	close(accept(listener, NULL, NULL));
+	wait_until(has_answer);
+}
+
 #define TEST(name)	cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 static bool
@@ -417,6 +447,7 @@ main(void)
 		TEST(disk),
 		TEST(silence),
 		TEST(full_queue),
+		TEST(tcp_only),
 		TEST(sleeping_postmaster),
 		TEST(nobody_listens),
 		TEST(switched_off),
