@@ -278,13 +278,12 @@ restore_files(Verification *run, Error *error)
 
 	snprintf(tablespaces, sizeof(tablespaces), "%s/tablespaces", run->scratch);
 	printf("Restoring backup %s into %s.\n", text_of(run->backup, "label"), run->scratch);
-	if (!pgbackrest_attempt(&run->settings, words, &watch, NULL, &status, error) ||
-		!control_file_load(run->settings.data_dir, &control, error))
+	run->is_restored = pgbackrest_attempt(&run->settings, words, &watch, NULL, &status, error);
+	if (!run->is_restored || !control_file_load(run->settings.data_dir, &control, error))
 	{
 		run->is_unrestorable = blames_files(run, status, error);
 		return found(run, run->is_unrestorable ? FINDING_UNREADABLE : FINDING_NONE);
 	}
-	run->is_restored = true;
 	return scratch_configure(&(ScratchRecovery){ .source = &run->settings,
 												 .settings = "fsync = off\n" VERIFY_LOG_SETTINGS },
 							 error);
