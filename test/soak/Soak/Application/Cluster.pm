@@ -86,6 +86,9 @@ sub start_client
 # The timeouts are those of setup, multiplied by as much as heartbeat_timeout is.
 sub scaled { my ($self, $seconds) = @_; return max($seconds, int($seconds * $self->{heartbeat_ms} / 2000)); }
 
+# health.window, in seconds.
+sub health_window { my ($self) = @_; return 30 + $self->scaled(10); }
+
 # The file of setup, with what the application needs, less WAL, and the timeouts.
 sub edit_file
 {
@@ -98,7 +101,7 @@ sub edit_file
 	$text =~ s/^ {6}parameters:.*\n\K/join '', map { "        $_: \"$parameters{$_}\"\n" } sort keys %parameters/me or die "$CONFIG has no parameters\n";
 	$text =~ s/^ {6}pg_hba_shared:.*\n\K/        - hostssl replication feeder samenet scram-sha-256\n/m or die "$CONFIG has no pg_hba_shared\n";
 	$text =~ s/^ {4}(?:ttl|retry_timeout): \K(\d+)/$self->scaled($1)/mge;
-	$text =~ s/^ {4}heartbeat_timeout: \K.*/"$self->{heartbeat_ms}\n    health: {window: " . (30 + $self->scaled(10)) . '}'/me;
+	$text =~ s/^ {4}heartbeat_timeout: \K.*/"$self->{heartbeat_ms}\n    health: {window: " . $self->health_window . '}'/me;
 	return write_file($path, $text);
 }
 

@@ -253,7 +253,9 @@ sub crash_once
 
 	kill 'KILL', $pid;
 	$cluster->await('the server has restarted', sub { $cluster->last_primary != $primary || grep { $_ != $pid } $primary->processes(qr/^postgres: .*walwriter/) });
-	return $cluster->await_write;
+	$cluster->await_write;
+	$primary->{recovered_at} = now();
+	return;
 }
 
 sub crash
@@ -265,12 +267,13 @@ sub crash
 	return (column => 'Crash');
 }
 
-# The third crash within health.window causes a failover.
+# The third crash within health.window causes a failover.  A crash of an earlier event must not count as one of the three.
 sub crashes
 {
 	my ($cluster) = @_;
 	my $primary = $cluster->last_primary;
 
+	sleep max(0, $primary->{recovered_at} + $cluster->health_window - now()) if defined $primary->{recovered_at};
 	await_slot_copies($cluster);
 	for (1 .. 3)
 	{
