@@ -1,5 +1,6 @@
 # run as root
 # patroni_ctl restore changes nothing if the old data cannot be kept, unless it may be discarded.
+# It warns if the restored primary is short of space.
 
 use strict;
 use warnings;
@@ -7,6 +8,7 @@ use warnings;
 use Backups qw(ctl);
 use PatroniCluster;
 use Restores qw(backed_up_cluster kept_on);
+use SmallDisks;
 use Test::More;
 
 plan skip_all => 'a small file system needs root' if $< != 0;
@@ -28,4 +30,20 @@ like(ctl($node, @restore), qr/^1 .*is a mount point.*--discard-old-data/s, 'so i
 like(ctl($node, @restore, '--discard-old-data'), qr/^0 .*NO DATA may be left.*Success: the cluster is restored$/ms, '--discard-old-data warns, and restores');
 is($node->sql('TABLE t'), 42, 'the table is there');
 is(scalar kept_on($node), 0, 'nothing is kept');
+unlike(ctl($node, 'restore'), qr/MB free/, 'with enough space, there is no warning');
+$node->stop;
+
+# The volume counts as full below 13 MB, and as about to fill below 27 MB.
+$cluster = backed_up_cluster('tight', members => 1, node => { node1 => { data_directory => 'small/data' } }, config => sub {
+	my ($member) = @_;
+
+	return $member->{cluster}->mount_tmpfs("$member->{directory}/small", '400m');
+});
+($node) = $cluster->nodes;
+PatroniCluster::spew($cluster->{gate}, '');
+$cluster->run_beside('restore', [ $ENV{PATRONI_CTL}, '-c', $node->{yaml}, @restore ]);
+$cluster->wait_for('the recovery runs', sub { -e "$cluster->{gate}.reached" });
+PatroniCluster::run_command([ 'fallocate', '-l', (SmallDisks::free_mb($node) - 24) . 'M', "$node->{directory}/small/other" ]);
+unlink $cluster->{gate};
+like(ctl($node, 'restore'), qr/^0 .*member "node1" has only \d+ MB free .* full below 13 MB/s, 'a volume that fills during the recovery is reported');
 done_testing();

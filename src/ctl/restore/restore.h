@@ -186,6 +186,7 @@ extern int restore_installed_major(const Settings *settings);
 extern bool restore_check_version(const Settings *settings, const json_t *plan,
 								  Error *error) MUST_CHECK;
 extern bool restore_check_databases(Recovery *recovery, PGconn *conn, Error *error) MUST_CHECK;
+extern bool restore_check_space(Recovery *recovery, PGconn *conn, Error *error) MUST_CHECK;
 
 /* restore_recover.c */
 extern bool restore_recover(Recovery *recovery, Error *error) MUST_CHECK;

@@ -9,11 +9,13 @@
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "cluster/fields.h"
 #include "cluster/text.h"
 #include "ctl/local_server.h"
+#include "ha/space_plan.h"
 #include "postgres/data_owner.h"
 #include "postgres/program.h"
 #include "postgres/session.h"
@@ -125,4 +127,53 @@ restore_check_databases(Recovery *recovery, PGconn *conn, Error *error)
 	}
 	json_decref(unusable);
 	return ok;
+}
+
+/* The warning for a volume that is about to fill, as a new string.  NULL = there is room. */
+static json_t *
+space_warning(const Settings *settings, const char *path, int64_t segment_bytes)
+{
+	struct statvfs disk;
+	SpaceUse use = { 0 };
+	SpacePlan plan;
+
+	if (statvfs(path, &disk) != 0 || disk.f_blocks == 0)
+		return NULL;
+	use.total_bytes = (int64_t) (disk.f_blocks * disk.f_frsize);
+	use.free_bytes = (int64_t) (disk.f_bavail * disk.f_frsize);
+	plan = space_plan(&use, &(SpaceSettings){ .segment_bytes = segment_bytes });
+	if (!plan.is_near)
+		return NULL;
+	return json_sprintf("member \"%s\" has only %lld MB free for the restored data, and its volume "
+						"counts as full below %lld MB: it may reject writes or lose the primary "
+						"role. Make room, and check \"patroni_ctl list\"",
+						settings->name, (long long) (use.free_bytes >> 20),
+						(long long) (plan.full_bytes >> 20));
+}
+
+/*
+ * Add a text to recovery->warnings if the recovery has left the volume of the data or of the WAL
+ * about to fill.  The check before the restore cannot know what the replay adds.  False: the query
+ * failed, see "error".
+ */
+bool
+restore_check_space(Recovery *recovery, PGconn *conn, Error *error)
+{
+	const Settings *settings = recovery->settings;
+	PGresult *result = local_server_query(
+		conn, "SELECT pg_size_bytes(current_setting('wal_segment_size'))", NULL, error);
+	int64_t segment_bytes;
+	char wal[PATH_MAX];
+	json_t *warning;
+
+	if (result == NULL)
+		return false;
+	segment_bytes = strtoll(PQgetvalue(result, 0, 0), NULL, 10);
+	PQclear(result);
+	warning = space_warning(settings, settings->data_dir, segment_bytes);
+	if (warning == NULL && path_join(wal, sizeof(wal), settings->data_dir, "pg_wal"))
+		warning = space_warning(settings, wal, segment_bytes);
+	if (warning != NULL)
+		json_array_append_new(recovery->warnings, warning);
+	return true;
 }
