@@ -174,7 +174,8 @@ unlike(run_on(1, 'patroni_ctl check'), qr/older version|does not use/, 'repeatin
 
 # --- work that waits ---
 
-like(add_proxy('haproxy', $app, '--local'), qr/Port 5001 .* at most 16384 kB/, 'a new HAProxy has a lag limit');
+like(add_proxy('haproxy', $app, '--local'), qr/connect with: .* connect_timeout=15\nPort 5001 .* at most 16384 kB/,
+	'the clients of a local HAProxy get a timeout, and a new HAProxy has a lag limit');
 $route{local} = dsn('--host localhost --port 5000');
 $route{list} = dsn('--bulk');
 like($said, qr/for loads, dumps and migrations: \Q$route{list}\E$/m, 'setup prints the second string');

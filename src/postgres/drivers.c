@@ -43,6 +43,7 @@
 								"keepalives_count=10", \
 								NULL }, \
 		[DRIVER_ROUTE_PROXY] = { DRIVER_LIBPQ_PROXY_TIMEOUTS, NULL }, \
+		[DRIVER_ROUTE_LOCAL] = { DRIVER_LIBPQ_LOCAL_TIMEOUTS, NULL }, \
 	}
 
 const char *const driver_names[DRIVER_COUNT + 1] = {
@@ -76,6 +77,7 @@ const Driver drivers[DRIVER_COUNT] = {
 				"Set DialFunc to a net.Dialer with Timeout=5s and KeepAlive=6s." },
 			[DRIVER_ROUTE_PROXY] = { "connect_timeout=15",
 				"Set DialFunc to a net.Dialer with Timeout=5s and KeepAlive=3s." },
+			[DRIVER_ROUTE_LOCAL] = { "connect_timeout=15", NULL },
 		},
 	},
 };

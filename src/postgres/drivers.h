@@ -15,11 +15,14 @@
 #define DRIVER_USER_TIMEOUT_MS "2200"
 
 /*
- * A proxy closes the sessions of a replaced primary, so keepalives only have to find a lost proxy.
- * HAProxy lets a new connection wait 10 s for a primary.
+ * HAProxy lets a new connection wait 10 s for a primary.  If it marks a server down while it is
+ * connecting to it, version 3.0 never closes the client's side (see docs/internals/haproxy.md).
  */
+#define DRIVER_LIBPQ_LOCAL_TIMEOUTS "connect_timeout=15"
+
+/* A proxy closes the sessions of a replaced primary, so keepalives only have to find a lost proxy. */
 #define DRIVER_LIBPQ_PROXY_TIMEOUTS \
-	"connect_timeout=15 keepalives_idle=1 keepalives_interval=1 keepalives_count=30"
+	DRIVER_LIBPQ_LOCAL_TIMEOUTS " keepalives_idle=1 keepalives_interval=1 keepalives_count=30"
 
 typedef enum DriverId
 {

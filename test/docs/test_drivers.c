@@ -167,7 +167,7 @@ names_stay_text(void **state)
 }
 
 static void
-only_a_local_proxy_needs_no_timeouts(void **state)
+a_local_proxy_needs_only_a_connect_timeout(void **state)
 {
 	json_t *servers = json_loads("[" MEMBER("a", "localhost", 1) "]", 0, NULL);
 	DriverTarget target = { servers, false, "app", "app", NULL, false };
@@ -177,6 +177,7 @@ only_a_local_proxy_needs_no_timeouts(void **state)
 	target.is_proxy = true;
 	assert_parsed(&target, "tcp_user_timeout", "");
 	assert_parsed(&target, "keepalives_idle", "");
+	assert_parsed(&target, "connect_timeout", "15");
 	assert_parsed(&target, "sslmode", "");
 	json_decref(servers);
 }
@@ -208,7 +209,7 @@ main(void)
 		cmocka_unit_test(manual_has_proxies),
 		cmocka_unit_test(only_the_fast_list_limits_work),
 		cmocka_unit_test(names_stay_text),
-		cmocka_unit_test(only_a_local_proxy_needs_no_timeouts),
+		cmocka_unit_test(a_local_proxy_needs_only_a_connect_timeout),
 		cmocka_unit_test(sites_alternate),
 	};
 

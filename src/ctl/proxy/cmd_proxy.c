@@ -510,7 +510,8 @@ print_instructions(const Proxy *proxy)
 		fprintf(stderr, ", with a certificate that is valid until %s", text_of(record, "expires"));
 	fprintf(stderr, ".\nClients connect with: host=%s port=%d", host, port);
 	proxy_print_client_tls(proxy->ctl->document, record);
-	fputs(proxy_is_local(record) ? "\n" : " " DRIVER_LIBPQ_PROXY_TIMEOUTS "\n", stderr);
+	fprintf(stderr, " %s\n",
+			proxy_is_local(record) ? DRIVER_LIBPQ_LOCAL_TIMEOUTS : DRIVER_LIBPQ_PROXY_TIMEOUTS);
 	if (proxy_is_haproxy(record))
 		print_read_port(record);
 	if (!proxy_is_local(record))
