@@ -41,6 +41,13 @@
 #define SWEEP_MS		1000
 #define REMOVALS_MAX	8 /* of recycled segments in one turn */
 
+/*
+ * A volume becomes full when only one segment is free beside the reserve's file.  Two walsenders
+ * that spill changes can write that much within TIGHT_TURN_MS.  So the turns are shorter until the
+ * temporary files have not grown for SAMPLE_MS.
+ */
+#define GROWING_TURN_MS 10
+
 /* Removing large files takes time, and some file systems free their blocks later still. */
 #define RECEDING_MS 10000
 
@@ -91,6 +98,7 @@ static struct
 } sample;
 
 static int64 next_turn_ms;
+static int64 growing_until_ms;
 static int64 checkpoint_ms;
 static XLogSegNo checkpoint_segment; /* the last checkpoint could remove those before it */
 static bool is_tight = true;		 /* the files are measured in each turn */
@@ -163,6 +171,8 @@ measure_volumes(const Worker *worker)
 	if (!measure_volume(&wal_volume) || !measure_volume(&data_volume))
 		return false;
 	with_data = is_one_volume() ? &wal_volume : &data_volume;
+	if (temp.bytes > with_data->temp.bytes)
+		growing_until_ms = clock_now_ms() + SAMPLE_MS;
 	wal_volume.use.free_bytes += Max(held_bytes, atomic_load(&health->held_bytes));
 	wal_volume.temp = (TempFiles){ 0 };
 	with_data->temp = temp;
@@ -505,6 +515,15 @@ look(Worker *worker, WalHolders *holders, bool is_running, int64 now_ms)
 	return true;
 }
 
+static int
+tight_turn_ms(int64 now_ms)
+{
+	bool is_urgent = now_ms < growing_until_ms &&
+					 (has_little_room(&wal_volume) || has_little_room(&data_volume));
+
+	return is_urgent ? GROWING_TURN_MS : TIGHT_TURN_MS;
+}
+
 /* A step of the worker's turn, after it has looked at the server.  May raise an ERROR. */
 void
 wal_limit_turn(Worker *worker, void *argument)
@@ -535,7 +554,7 @@ wal_limit_turn(Worker *worker, void *argument)
 	if (is_tight && !was_tight && !look(worker, &holders, is_running, now_ms))
 		return;
 	if (is_tight)
-		next_turn_ms = now_ms + TIGHT_TURN_MS + (clock_now_ms() - now_ms) * SCAN_SHARE;
+		next_turn_ms = now_ms + tight_turn_ms(now_ms) + (clock_now_ms() - now_ms) * SCAN_SHARE;
 	atomic_store(&health->reserve_bytes, wal_volume.plan.reserve_bytes);
 	atomic_store(&health->full_bytes, wal_volume.plan.full_bytes);
 	set_full(health);
@@ -550,7 +569,12 @@ wal_limit_turn(Worker *worker, void *argument)
 int
 wal_limit_timeout_ms(void)
 {
-	return has_little_room(&wal_volume) || has_little_room(&data_volume) ? TIGHT_TURN_MS : INT_MAX;
+	int64 now_ms = clock_now_ms();
+
+	if (!has_little_room(&wal_volume) && !has_little_room(&data_volume))
+		return INT_MAX;
+	/* a call before that time does nothing, and one that is overdue may have been left out */
+	return next_turn_ms > now_ms ? (int) (next_turn_ms - now_ms) : tight_turn_ms(now_ms);
 }
 
 /* Add to postgres->concerns if a primary does not use a limit of the operator as it is written. */
