@@ -293,8 +293,8 @@ restore_recover(Recovery *recovery, Error *error)
 		local_server_run(conn, LOCK_TIMEOUT_SQL, NULL, error) &&
 		restore_roles(recovery, conn, error) && restore_check_databases(recovery, conn, error) &&
 		restore_subscriptions(recovery, conn, error) && check_extension(recovery, conn, error) &&
-		(!settings->citus.is_enabled || restore_citus(recovery, conn, error)) &&
-		restore_check_space(recovery, conn, error);
+		restore_check_space(recovery, conn, error) &&
+		(!settings->citus.is_enabled || restore_citus(recovery, conn, error));
 
 	PQfinish(conn);
 	stop_server(&server, ok);
