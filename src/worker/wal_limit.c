@@ -515,13 +515,16 @@ look(Worker *worker, WalHolders *holders, bool is_running, int64 now_ms)
 	return true;
 }
 
+static bool
+is_any_volume_tight(void)
+{
+	return has_little_room(&wal_volume) || has_little_room(&data_volume);
+}
+
 static int
 tight_turn_ms(int64 now_ms)
 {
-	bool is_urgent = now_ms < growing_until_ms &&
-					 (has_little_room(&wal_volume) || has_little_room(&data_volume));
-
-	return is_urgent ? GROWING_TURN_MS : TIGHT_TURN_MS;
+	return now_ms < growing_until_ms && is_any_volume_tight() ? GROWING_TURN_MS : TIGHT_TURN_MS;
 }
 
 /* A step of the worker's turn, after it has looked at the server.  May raise an ERROR. */
@@ -571,7 +574,7 @@ wal_limit_timeout_ms(void)
 {
 	int64 now_ms = clock_now_ms();
 
-	if (!has_little_room(&wal_volume) && !has_little_room(&data_volume))
+	if (!is_any_volume_tight())
 		return INT_MAX;
 	/* a call before that time does nothing, and one that is overdue may have been left out */
 	return next_turn_ms > now_ms ? (int) (next_turn_ms - now_ms) : tight_turn_ms(now_ms);
