@@ -10,6 +10,7 @@
 #ifndef PATRONI_COMMAND_COMMAND_H
 #define PATRONI_COMMAND_COMMAND_H
 
+#include "cluster/operations.h"
 #include "command/answer.h"
 #include "config/settings.h"
 #include "dcs/dcs.h"
@@ -21,6 +22,7 @@ typedef enum CommandStep
 	COMMAND_ASK,   /* give Command.request to the state machine, then call answered() */
 	COMMAND_WAIT,  /* call poll() in each iteration */
 	COMMAND_END,   /* the answer is filled in */
+	COMMAND_ADMIT, /* precedes the first step of a command of host_admit(); never returned */
 } CommandStep;
 
 /* What a command knows of its node; valid during one call. */
@@ -89,6 +91,11 @@ struct Command
 	DcsRequest write; /* for COMMAND_WRITE */
 	char *value;	  /* owned; what "write" and an answer's result may point to */
 	int64_t poll_ms;  /* for COMMAND_WAIT: call poll() by then; 0 = no such time */
+
+	/* Set by host_admit(). */
+	bool needs_admission;
+	Intent intent;
+	bool may_be_outdated; /* the view may lack a change that preceded the command */
 
 	/* Set by node/host_command.c. */
 	uint64_t id;

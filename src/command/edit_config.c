@@ -155,8 +155,12 @@ check(Command *command, const CommandNode *node, Answer *answer)
 	if (view == NULL || !view->is_loaded)
 		return refuse(answer, ANSWER_WRONG_STATE, "the DCS is unreachable", NULL);
 	if (view->config_json == NULL && !json_is_true(replace))
-		return refuse(answer, ANSWER_WRONG_STATE, "the cluster has no configuration in the DCS yet",
+	{
+		(void) refuse(answer, ANSWER_WRONG_STATE, "the cluster has no configuration in the DCS yet",
 					  NULL);
+		answer->status = 503; /* an error page, as from do_PATCH_config() in patroni/api.py */
+		return COMMAND_END;
+	}
 	if (replace == NULL && repeats_pause(patch, view->config_json))
 		return refuse(answer, ANSWER_WRONG_STATE,
 					  says_pause(patch) ? "cluster is already paused" : "cluster is not paused",
@@ -178,7 +182,9 @@ check(Command *command, const CommandNode *node, Answer *answer)
 	if (!multisite_allows_dynamic(node->settings->document, command->value, view->config_json,
 								  &error))
 		return refuse(answer, ANSWER_INVALID, error.message, NULL);
-	if (view->config_json != NULL && json_text_equal(view->config_json, command->value))
+	/* with an outdated view, only the write shows whether there is nothing to change */
+	if (!command->may_be_outdated && view->config_json != NULL &&
+		json_text_equal(view->config_json, command->value))
 		return written(command, node, answer);
 	((Edit *) command->state)->attempts++;
 	command->write = (DcsRequest){

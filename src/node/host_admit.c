@@ -17,6 +17,8 @@
 #include "config/node_list.h"
 #include "node/host_internal.h"
 
+#define READ_MS 2000 /* how long a silent DCS delays a command */
+
 /* The keys as last seen, borrowed until the DCS client runs again. */
 OperationKeys
 host_operation_keys(const Host *host)
@@ -63,44 +65,49 @@ intent_of(const Command *command)
 	return command->request.kind == HA_COMMAND_REINITIALIZE ? INTENT_REINIT : INTENT_OTHER;
 }
 
-static CommandStep
-answer_refusal(Command *command, const CommandNode *node, Answer *answer)
-{
-	const Error *why = command->state;
-
-	answer_set(answer, ANSWER_IN_USE, why->message, why->detail, why->hint);
-	answer->status = 409;
-	snprintf(answer->text, sizeof(answer->text), "%.60s: %.280s %.160s", why->message, why->detail,
-			 why->hint);
-	node->event(node->context, "operation", "refused: ", why->message);
-	return COMMAND_END;
-}
-
 /*
- * As host_submit(), for an operator's command.  If an operation in progress forbids it, the answer
- * is that refusal.  Keys of an unreachable DCS may be outdated, and forbid nothing.
+ * May the command begin?  If an operation in progress forbids it, the answer is that refusal.
+ * Keys of an unreachable DCS may be outdated, and forbid nothing.
  */
-uint64_t
-host_admit(Host *host, const Command *command)
+bool
+host_admits(Host *host, const Command *command, Answer *answer)
 {
-	static const CommandOps refusal_ops = {
-		.first = COMMAND_CHECK,
-		.state_size = sizeof(Error),
-		.check = answer_refusal,
-	};
 	const char *member =
 		command->request.member[0] != '\0' ? command->request.member : host->settings.name;
 	OperationKeys keys = host_operation_keys(host);
-	Command refusal = *command;
 	Operations operations;
 	Error why;
 
 	operations_read(&operations, host_store_is_reachable(host) ? host_view(host) : NULL, &keys);
-	if (operations_admit(&operations, intent_of(command), member, &why) &&
-		operations_reach_members(host->settings.dcs_driver, host_view(host), intent_of(command),
-								 &why))
-		return host_submit(host, command);
-	refusal.ops = &refusal_ops;
-	refusal.state = &why;
-	return host_submit(host, &refusal);
+	if (operations_admit(&operations, command->intent, member, &why) &&
+		operations_reach_members(host->settings.dcs_driver, host_view(host), command->intent, &why))
+		return true;
+	answer_set(answer, ANSWER_IN_USE, why.message, why.detail, why.hint);
+	answer->status = 409;
+	snprintf(answer->text, sizeof(answer->text), "%.60s: %.280s %.160s", why.message, why.detail,
+			 why.hint);
+	return false;
+}
+
+/*
+ * As host_submit(), for an operator's command, which host_admits() must let begin.
+ *
+ * The previous command may have gone to another member, and the watch may not have reported its
+ * effect yet.  So a command that depends on the DCS first reads the keys that commands write.  If
+ * that fails, it goes on with the view as it is.
+ */
+uint64_t
+host_admit(Host *host, const Command *given)
+{
+	static const char *const other_keys[] = { "failover", ROLLING_KEY, OPERATION_CLAIM_KEY, NULL };
+	Command command = *given;
+
+	command.needs_admission = command.may_be_outdated = true;
+	command.intent = intent_of(given);
+	if (host_store_is_reachable(host) &&
+		(command.ops->replied != NULL || command.intent != INTENT_OTHER))
+		command.write = (DcsRequest){
+			.operation = DCS_READ, .key = "config", .other_keys = other_keys, .timeout_ms = READ_MS
+		};
+	return host_submit(host, &command);
 }

@@ -106,13 +106,20 @@ start_step(Host *host, Command *command, CommandStep step, Error *error)
 	error_clear(error);
 	if (step == COMMAND_ASK)
 		return host_command(host, &command->request);
-	if (step != COMMAND_WRITE)
+	if (step != COMMAND_WRITE && (step != COMMAND_ADMIT || command->write.key == NULL))
 		return true;
 	command->write.id = HOST_REQUEST_BIT | host->next_request_id++;
 	if (host->dcs != NULL && dcs_submit(host->dcs, &command->write, error))
 		return true;
 	host_log(host, 2, "could not send a request to the DCS", error->message);
 	return false;
+}
+
+/* Does it wait for the read that host_admit() has asked for? */
+static bool
+is_reading(const Command *command)
+{
+	return command->step == COMMAND_ADMIT && command->write.id != 0;
 }
 
 /* Go on with the step that a function of the command has returned. */
@@ -135,6 +142,22 @@ advance(Host *host, Command *command, CommandStep step, Answer *answer)
 	}
 	if (step == COMMAND_END)
 		finish(host, command, answer);
+}
+
+/* End the step COMMAND_ADMIT. */
+static void
+admit(Host *host, Command *command)
+{
+	static const CommandOps refused_ops = { .first = COMMAND_END }; /* without a report() */
+	Answer answer;
+
+	command->write = (DcsRequest){ 0 };
+	if (!host_admits(host, command, &answer))
+	{
+		add_event(host, "operation", "refused: ", answer.message);
+		command->ops = &refused_ops;
+	}
+	advance(host, command, command->ops->first, &answer);
 }
 
 /*
@@ -166,7 +189,8 @@ host_submit(Host *host, const Command *given)
 			given->request.timeout_ms > 0 ? given->request.timeout_ms : ops->timeout_ms;
 	command->deadline_ms =
 		command->timeout_ms > 0 ? clock_now_ms() + command->timeout_ms : INT64_MAX;
-	if (command->state == NULL || !start_step(host, command, ops->first, &error))
+	if (command->state == NULL ||
+		!start_step(host, command, given->needs_admission ? COMMAND_ADMIT : ops->first, &error))
 	{
 		free_command(command);
 		return 0;
@@ -230,9 +254,15 @@ host_commands_reply(Host *host, const DcsReply *reply)
 	CommandNode node = describe_node(host);
 	Answer answer;
 
-	while (command != NULL && (command->step != COMMAND_WRITE || command->write.id != reply->id))
+	while (command != NULL && command->write.id != reply->id)
 		command = command->next;
-	if (command != NULL)
+	/* host_commands_process() admits it, after the settings have followed the view */
+	if (command != NULL && command->step == COMMAND_ADMIT)
+	{
+		command->may_be_outdated = reply->outcome != DCS_DONE;
+		command->write.id = 0;
+	}
+	else if (command != NULL && command->step == COMMAND_WRITE)
 		advance(host, command, command->ops->replied(command, &node, reply, &answer), &answer);
 }
 
@@ -248,6 +278,12 @@ host_commands_process(Host *host, int64_t now_ms)
 		CommandNode node = describe_node(host);
 		Answer answer;
 
+		if (command->step == COMMAND_ADMIT &&
+			(!is_reading(command) || now_ms >= command->deadline_ms))
+		{
+			admit(host, command);
+			continue; /* with its first step */
+		}
 		id = command->id;
 		if (command->step == COMMAND_CHECK)
 			advance(host, command, ops->check(command, &node, &answer), &answer);
@@ -272,7 +308,8 @@ host_commands_due_ms(const Host *host)
 
 	for (const Command *command = host->commands; command != NULL; command = command->next)
 	{
-		if (command->step == COMMAND_CHECK)
+		if (command->step == COMMAND_CHECK ||
+			(command->step == COMMAND_ADMIT && !is_reading(command)))
 			return 0;
 		if (command->deadline_ms < due_ms)
 			due_ms = command->deadline_ms;
@@ -297,7 +334,9 @@ host_commands_interrupt(Host *host, const char *reason)
 		id = command->id;
 		answer_set(&answer, ANSWER_NOT_READY, reason,
 				   "The command may still be executed; check the state of the cluster.", NULL);
-		if (command->step == COMMAND_ASK)
+		if (command->step == COMMAND_ADMIT)
+			command->write.id = 0;
+		else if (command->step == COMMAND_ASK)
 			host_command_answered(host, id, &answer);
 		else if (command->ops->interrupt != NULL &&
 				 command->ops->interrupt(command, &node, &answer))

@@ -185,6 +185,9 @@ extern void host_log_held_decision(Host *host);
 extern void host_deliver_answer(Host *host, const HaAction *action);
 extern void host_carry_out(Host *host, const HaAction *action);
 
+/* host_admit.c */
+extern bool host_admits(Host *host, const Command *command, Answer *answer) MUST_CHECK;
+
 /* host_command.c */
 extern void host_commands_reply(Host *host, const DcsReply *reply);
 extern void host_commands_process(Host *host, int64_t now_ms);

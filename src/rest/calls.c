@@ -247,14 +247,9 @@ static bool
 start_config(SupervisorEnd *end, Command *command, const json_t *body, Answer *answer)
 {
 	bool is_patch = command->recipient.tag == REST_PATCH_CONFIG;
-	const ClusterView *view = host_view(end->host);
 
-	/* also for a change that changes nothing here: the view may be outdated */
 	if (!host_store_is_reachable(end->host))
 		return respond_now(answer, 503, "the DCS is unreachable");
-	/* do_PATCH_config(): an error page when there is nothing to patch */
-	if (view == NULL || !view->is_loaded || (is_patch && view->config_json == NULL))
-		return respond_now(answer, 503, NULL);
 	command->ops = &edit_config_ops;
 	command->timeout_ms = CONFIG_MS;
 	command->arguments = json_pack("{s:O, s:b}", "patch", body, "replace", !is_patch);

@@ -391,6 +391,24 @@ test_site_keys(Node *a, Node *b)
 	   "a takeover loses against a renewal");
 }
 
+/* The read that precedes a command (node/host_admit.c). */
+static void
+test_read_of_keys(Node *a, Node *b)
+{
+	static const char *const keys[] = { "rolling", "operation", NULL };
+	DcsRequest wanted = { .operation = DCS_READ, .key = "unknown", .other_keys = keys };
+	uint64_t version;
+
+	ok(request(a, DCS_CREATE, keys[1], "{}", 0, 0) == DCS_DONE, "create a key that is to be read");
+	version = a->reply.version;
+	ok(send_request(b, &wanted) == DCS_DONE && key_of(b, keys[0]).version == 0 &&
+		   key_of(b, keys[1]).version == version,
+	   "one read shows several keys");
+	ok(request(a, DCS_DELETE, keys[1], NULL, 0, 0) == DCS_DONE &&
+		   send_request(b, &wanted) == DCS_DONE && key_of(b, keys[1]).version == 0,
+	   "and that one of them was deleted");
+}
+
 /* Without transactions what is written with the leader key has a version of its own. */
 static void
 test_contract(DcsConfig *config, bool has_transactions)
@@ -603,6 +621,7 @@ test_contract(DcsConfig *config, bool has_transactions)
 		   strcmp(session, dcs_session(a->dcs)) != 0,
 	   "member put gets a new session");
 	test_site_keys(a, b);
+	test_read_of_keys(a, b);
 }
 
 #endif /* PATRONI_TEST_CONTRACT_H */
