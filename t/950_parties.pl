@@ -134,6 +134,10 @@ is($node->sql("$functions('watcher', oid, 'EXECUTE')"), 'backups check config ex
 	'pg_monitor can call only those that read');
 like(attempt('SET SESSION AUTHORIZATION nobody; TABLE patroni.member', 'postgres'), qr/permission denied/, 'an ordinary role cannot read the state');
 is($node->sql('SET SESSION AUTHORIZATION watcher; SELECT count(*) FROM patroni.member'), 1, 'pg_monitor can');
+my $toggle = 'SELECT patroni.pause(); SELECT patroni.resume()';
+$node->sql('CREATE ROLE oncall; GRANT USAGE ON SCHEMA patroni TO oncall; GRANT EXECUTE ON FUNCTION patroni.pause, patroni.resume TO oncall');
+is($node->sql("SET SESSION AUTHORIZATION oncall; $toggle"), qq({"pause": true}\n{}), 'the right to pause does not reveal the configuration');
+like($node->sql("GRANT pg_monitor TO oncall; SET SESSION AUTHORIZATION oncall; $toggle"), qr/"ttl".*\n.*"ttl"/, 'a role that may read it gets it');
 my $readable = $node->sql('SET SESSION AUTHORIZATION watcher; TABLE pg_settings;' . join '', map { "SELECT patroni.$_();" } qw(config explain settings snapshot status));
 my %logins = (%{ $node->{config}{postgresql}{authentication} }, restapi => $node->{config}{restapi}{authentication});
 is(index($readable =~ s/\W//gr, $logins{$_}{password} =~ s/\W//gr), -1, "... but not the password of $_") for sort keys %logins;

@@ -13,6 +13,7 @@
 #include "postgres.h"
 
 #include "access/xlog.h"
+#include "catalog/pg_proc.h"
 #include "catalog/pg_type.h"
 #include "fmgr.h"
 #include "funcapi.h"
@@ -25,6 +26,8 @@
 #include "utils/fmgrprotos.h"
 #include "utils/json.h"
 #include "utils/jsonb.h"
+#include "utils/lsyscache.h"
+#include "utils/syscache.h"
 #include "utils/timestamp.h"
 #include "utils/tuplestore.h"
 #include "utils/wait_event.h"
@@ -598,14 +601,34 @@ patroni_failover(PG_FUNCTION_ARGS)
 	return return_text(fcinfo, run_command("failover", &json, timeout_ms));
 }
 
+/* May the current role call patroni.snapshot(), from which patroni.config() reads? */
+static bool
+may_read_config(FunctionCallInfo fcinfo)
+{
+	Oid schema = get_func_namespace(fcinfo->flinfo->fn_oid);
+	Oid function =
+		GetSysCacheOid3(PROCNAMEARGSNSP, Anum_pg_proc_oid, CStringGetDatum("snapshot"),
+						PointerGetDatum(buildoidvector(NULL, 0)), ObjectIdGetDatum(schema));
+
+	return OidIsValid(function) &&
+		   DatumGetBool(DirectFunctionCall2(has_function_privilege_id, ObjectIdGetDatum(function),
+											CStringGetTextDatum("EXECUTE")));
+}
+
+/* The result is the dynamic configuration, which can contain secrets. */
 static Datum
 pause_or_resume(const char *kind, FunctionCallInfo fcinfo)
 {
 	StringInfoData json;
+	bool may_read = may_read_config(fcinfo);
+	char *config;
 
 	begin_arguments(&json);
 	add_boolean_argument(&json, "wait", fcinfo, 0, true);
-	return return_text(fcinfo, run_command(kind, &json, timeout_argument(fcinfo, 1)));
+	config = run_command(kind, &json, timeout_argument(fcinfo, 1));
+	if (!may_read)
+		config = pstrdup(strcmp(kind, "pause") == 0 ? "{\"pause\": true}" : "{}");
+	return return_text(fcinfo, config);
 }
 
 /* patroni.pause(wait, timeout) */

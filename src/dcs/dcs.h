@@ -83,7 +83,6 @@ typedef struct DcsRequest
 	uint64_t	id;				/* the caller's; comes back in the reply; not 0 */
 	DcsOperation operation;
 	const char *key;			/* relative: "config"; copied by dcs_submit() */
-	const char *const *other_keys; /* of DCS_READ: at most 4 more, then NULL; not copied; or NULL */
 	const char *value;			/* copied by dcs_submit() */
 	const char *promotions;		/* of DCS_ACQUIRE_LEADER; NULL = the key stays as it is; copied */
 	uint64_t	version;		/* 0 = unconditional; of DCS_ACQUIRE_LEADER that of "promotions",

@@ -1257,7 +1257,6 @@ operation_write(DcsPending *pending)
 static void
 read_done(DcsPending *pending, const CallResult *result)
 {
-	const char *const *other = pending->request.other_keys;
 	const DcsKey *key;
 
 	if (result->outcome != WIRE_ANSWERED)
@@ -1265,8 +1264,6 @@ read_done(DcsPending *pending, const CallResult *result)
 		operation_end(pending, DCS_NOT_SENT, 0, &result->error);
 		return;
 	}
-	for (int i = 1; other != NULL && *other != NULL && i < WIRE_READS_MAX; i++)
-		(void) key_was_read(pending->operation->link, result->answer, *other++);
 	key = key_was_read(pending->operation->link, result->answer, pending->request.key);
 	pending->sent_at_ms = result->sent_at_ms;
 	operation_end(pending, DCS_DONE, key != NULL ? key->version : 0, NULL);
@@ -1276,10 +1273,7 @@ static void
 operation_read(DcsPending *pending)
 {
 	WireRequest request = { .kind = WIRE_READ, .n_reads = 1, .reads = { pending->request.key } };
-	const char *const *other = pending->request.other_keys;
 
-	while (other != NULL && *other != NULL && request.n_reads < WIRE_READS_MAX)
-		request.reads[request.n_reads++] = *other++;
 	operation_call(pending, &request, true, read_done);
 }
 
