@@ -158,4 +158,9 @@ $one->wait_for_sql("SELECT patroni.config() ->> 'switchover_warmup_timeout' = '2
 $cluster->switch_to($two);
 is(cached_blocks($two, 'hot'), 0, 'a switchover goes on if the warm-up fails');
 
+$two->sql('ALTER ROLE rewinder CONNECTION LIMIT -1');
+like(ctl('stop-cluster', '--force'), qr/exit 0$/, 'the cluster is stopped once more');
+like(ctl('resume'), qr/Success.*another one may become the primary.*exit 0$/s, 'resume warns that it differs from start-cluster');
+is($cluster->settle->sql('SELECT pg_is_in_recovery()'), 'f', 'and starts the cluster');
+
 done_testing();

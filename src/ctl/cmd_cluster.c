@@ -128,6 +128,10 @@ toggle_pause(Ctl *ctl, bool is_paused)
 
 	if (cluster == NULL)
 		return CTL_EXIT_ERROR;
+	if (!is_paused && group_is_paused(&cluster->groups[0]) &&
+		operations_hint_if_stopped(&cluster->groups[0].view, NULL) != NULL)
+		ctl_warn("The cluster was stopped. Unlike \"start-cluster\", \"resume\" starts all members "
+				 "at once, and another one may become the primary");
 	if (ctl->flags[OPTION_OVERRIDE])
 		status = resume_by_override(ctl, cluster);
 	else if (group_is_paused(&cluster->groups[0]) == is_paused)
