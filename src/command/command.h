@@ -100,6 +100,7 @@ struct Command
 	/* Set by node/host_command.c. */
 	uint64_t id;
 	CommandStep step;
+	int64_t submitted_ms;
 	int64_t deadline_ms;
 	Command *next;
 };

@@ -164,7 +164,9 @@ check(Command *command, const CommandNode *node, Answer *answer)
 	if (replace == NULL && repeats_pause(patch, view->config_json))
 		return refuse(answer, ANSWER_WRONG_STATE,
 					  says_pause(patch) ? "cluster is already paused" : "cluster is not paused",
-					  NULL);
+					  command->may_be_outdated
+						  ? "That is the last known state.  The DCS has not confirmed it."
+						  : NULL);
 	text = normalized_text(patch, view->config_json);
 	if (text == NULL)
 		return refuse(answer, ANSWER_NO_RESOURCES, "out of memory", NULL);

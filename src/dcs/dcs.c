@@ -243,6 +243,8 @@ request_check(const DcsRequest *request, Error *error)
 		case DCS_DELETE_MEMBER:
 		case DCS_READ:
 			break;
+		case DCS_COMPARE:
+			return request->compared != NULL || error_set(error, "DCS request has no keys");
 		default:
 			return error_set(error, "DCS request has unknown operation %d",
 							 (int) request->operation);

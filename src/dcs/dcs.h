@@ -76,7 +76,14 @@ typedef enum DcsOperation
 								 * "renewal", but only with a version: ha/voters_survey.c */
 	DCS_READ,					/* linearizable read of a key into the cache; needs no session.
 								 * DONE shows that a majority has answered since sent_at_ms */
+	/*
+	 * Linearizable read of "compared", which leaves the cache alone.  DONE: the cache has no
+	 * older state of these keys.  LOST_RACE: the watch has yet to report a change of one.
+	 */
+	DCS_COMPARE,
 } DcsOperation;
+
+#define DCS_COMPARED_MAX 5
 
 typedef struct DcsRequest
 {
@@ -92,6 +99,7 @@ typedef struct DcsRequest
 	uint64_t	voters_version;	/* likewise */
 	uint64_t	leader_version; /* of DCS_CREATE and DCS_PUT; 0 = whoever leads */
 	int			timeout_ms;		/* bound of the wait; 0 = retry_timeout */
+	const char *const *compared; /* of DCS_COMPARE: DCS_COMPARED_MAX keys; not copied */
 	bool		is_probe;		/* of DCS_RENEW: no fence relies on it, so it is not recorded */
 } DcsRequest;
 

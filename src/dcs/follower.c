@@ -670,6 +670,18 @@ probe_start(Link *link, int64_t now_ms)
 	call_try(link->probe_call, now_ms);
 }
 
+/* A read has shown a change that the watch has not reported.  Replace the watch if it is silent. */
+void
+watch_is_late(Link *link, int64_t now_ms)
+{
+	if (link->watch_state != WATCH_HEALTHY)
+		return;
+	if (link->is_suspect)
+		link_earlier(&link->probe_at_ms, now_ms + STALE_CHECK_MS);
+	else
+		probe_start(link, now_ms);
+}
+
 static void
 health_done(Call *call, const CallResult *result)
 {

@@ -282,6 +282,7 @@ extern void follower_turn(Link *link, int64_t now_ms);
 extern void follower_failed(Link *link, int64_t now_ms, const Error *error);
 extern bool follower_waits_for_token(const Link *link);
 extern void follower_doubts(Link *link, int64_t now_ms);
+extern void watch_is_late(Link *link, int64_t now_ms);
 extern void follower_heard_majority(Link *link);
 extern void watch_endpoint_is_late(Link *link, const Attempt *attempt);
 extern void watch_endpoint_answered(Link *link, const Attempt *attempt, int64_t now_ms);

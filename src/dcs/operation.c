@@ -1193,6 +1193,7 @@ write_compose(WireRequest *wire, const DcsPending *pending, const char *name, co
 			break;
 		case DCS_RENEW:
 		case DCS_READ:
+		case DCS_COMPARE:
 			break;
 	}
 	/* what only a leader may write, carried out late, must not tell of one whose lease is over */
@@ -1277,6 +1278,48 @@ operation_read(DcsPending *pending)
 	operation_call(pending, &request, true, read_done);
 }
 
+/* Has the cache the state of this key that was read, or a later one? */
+static bool
+cache_is_current(const Dcs *dcs, const WireAnswer *answer, const char *name)
+{
+	const DcsKey *read = wire_answer_key(answer, name);
+	const DcsKey *cached = dcs_cache_find(dcs, name);
+
+	if (read == NULL)
+		return cached == NULL || cached->version > answer->revision;
+	return read->version <= (cached != NULL ? cached->version : dcs->view.complete_revision);
+}
+
+static void
+compare_done(DcsPending *pending, const CallResult *result)
+{
+	Link *link = pending->operation->link;
+	bool is_current = true;
+
+	if (result->outcome != WIRE_ANSWERED)
+	{
+		operation_end(pending, DCS_NOT_SENT, 0, &result->error);
+		return;
+	}
+	for (int i = 0; i < DCS_COMPARED_MAX; i++)
+		is_current &= cache_is_current(link->dcs, result->answer, pending->request.compared[i]);
+	pending->sent_at_ms = result->sent_at_ms;
+	operation_end(pending, is_current ? DCS_DONE : DCS_LOST_RACE, 0, NULL);
+	if (!is_current)
+		watch_is_late(link, clock_now_ms());
+}
+
+static void
+operation_compare(DcsPending *pending)
+{
+	WireRequest request = { .kind = WIRE_READ, .n_reads = DCS_COMPARED_MAX };
+
+	_Static_assert(DCS_COMPARED_MAX <= WIRE_READS_MAX, "one request reads all keys");
+	for (int i = 0; i < DCS_COMPARED_MAX; i++)
+		request.reads[i] = pending->request.compared[i];
+	operation_call(pending, &request, true, compare_done);
+}
+
 /* ---------------------------------------------------------------- the front's side */
 
 /* Begin what the front asks for. */
@@ -1302,9 +1345,9 @@ operation_start(Link *link, DcsPending *pending)
 	operation->extension = link->extension;
 	operation->must_record = link_records_renewals(link) && !pending->request.is_probe;
 	pending->operation = operation;
-	if (kind == DCS_READ)
+	if (kind == DCS_READ || kind == DCS_COMPARE)
 	{
-		operation_read(pending);
+		(kind == DCS_READ ? operation_read : operation_compare)(pending);
 		return;
 	}
 	if (kind == DCS_ACQUIRE_LEADER && (link->features & WIRE_HAS_TRANSACTIONS) == 0)

@@ -17,7 +17,7 @@
 #include "config/node_list.h"
 #include "node/host_internal.h"
 
-#define READ_MS 2000 /* how long a silent DCS delays a command */
+#define COMPARE_MS 2000 /* how long a silent DCS delays a command */
 
 /* The keys as last seen, borrowed until the DCS client runs again. */
 OperationKeys
@@ -92,22 +92,22 @@ host_admits(Host *host, const Command *command, Answer *answer)
 /*
  * As host_submit(), for an operator's command, which host_admits() must let begin.
  *
- * The previous command may have gone to another member, and the watch may not have reported its
- * effect yet.  So a command that depends on the DCS first reads the keys that commands write.  If
- * that fails, it goes on with the view as it is.
+ * The previous command may have gone to another member.  So a command that depends on the DCS
+ * first waits until the watch has reported the changes of the keys that commands affect.  Reading
+ * them into the view instead would show them out of order with the other keys.
  */
 uint64_t
 host_admit(Host *host, const Command *given)
 {
-	static const char *const other_keys[] = { "failover", ROLLING_KEY, OPERATION_CLAIM_KEY, NULL };
+	static const char *const keys[DCS_COMPARED_MAX] = { "config", ROLLING_KEY, OPERATION_CLAIM_KEY,
+														"failover", "leader" };
 	Command command = *given;
 
 	command.needs_admission = command.may_be_outdated = true;
 	command.intent = intent_of(given);
 	if (host_store_is_reachable(host) &&
 		(command.ops->replied != NULL || command.intent != INTENT_OTHER))
-		command.write = (DcsRequest){
-			.operation = DCS_READ, .key = "config", .other_keys = other_keys, .timeout_ms = READ_MS
-		};
+		command.write =
+			(DcsRequest){ .operation = DCS_COMPARE, .compared = keys, .timeout_ms = COMPARE_MS };
 	return host_submit(host, &command);
 }

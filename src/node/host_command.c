@@ -22,6 +22,10 @@
 /* Of one kind of recipient, so that a busy REST API does not displace the others. */
 #define COMMANDS_MAX 16
 
+/* How long a command waits for a watch that is known to be late, and how often it compares. */
+#define CATCH_UP_MS		10000
+#define CATCH_UP_GAP_MS 50
+
 static void
 log_message(void *context, int level, const char *message, const char *detail)
 {
@@ -106,20 +110,13 @@ start_step(Host *host, Command *command, CommandStep step, Error *error)
 	error_clear(error);
 	if (step == COMMAND_ASK)
 		return host_command(host, &command->request);
-	if (step != COMMAND_WRITE && (step != COMMAND_ADMIT || command->write.key == NULL))
+	if (step != COMMAND_WRITE && (step != COMMAND_ADMIT || command->write.compared == NULL))
 		return true;
 	command->write.id = HOST_REQUEST_BIT | host->next_request_id++;
 	if (host->dcs != NULL && dcs_submit(host->dcs, &command->write, error))
 		return true;
 	host_log(host, 2, "could not send a request to the DCS", error->message);
 	return false;
-}
-
-/* Does it wait for the read that host_admit() has asked for? */
-static bool
-is_reading(const Command *command)
-{
-	return command->step == COMMAND_ADMIT && command->write.id != 0;
 }
 
 /* Go on with the step that a function of the command has returned. */
@@ -144,13 +141,38 @@ advance(Host *host, Command *command, CommandStep step, Answer *answer)
 		finish(host, command, answer);
 }
 
-/* End the step COMMAND_ADMIT. */
+/* The DCS has replied to the comparison that host_admit() has asked for. */
 static void
-admit(Host *host, Command *command)
+note_comparison(Command *command, const DcsReply *reply)
+{
+	int64_t now_ms = clock_now_ms();
+
+	command->write.id = 0;
+	command->may_be_outdated = reply->outcome != DCS_DONE;
+	if (reply->outcome == DCS_LOST_RACE && now_ms < command->submitted_ms + CATCH_UP_MS)
+		command->poll_ms = now_ms + CATCH_UP_GAP_MS;
+}
+
+/* When the step COMMAND_ADMIT has something to do. */
+static int64_t
+admission_due_ms(const Command *command)
+{
+	return command->write.id != 0 || command->poll_ms > command->deadline_ms ? command->deadline_ms
+																			 : command->poll_ms;
+}
+
+/* Compare again, or end the step COMMAND_ADMIT. */
+static void
+admit(Host *host, Command *command, int64_t now_ms)
 {
 	static const CommandOps refused_ops = { .first = COMMAND_END }; /* without a report() */
+	bool is_late = command->poll_ms != 0 && now_ms < command->deadline_ms;
 	Answer answer;
+	Error error;
 
+	command->poll_ms = 0;
+	if (is_late && start_step(host, command, COMMAND_ADMIT, &error))
+		return;
 	command->write = (DcsRequest){ 0 };
 	if (!host_admits(host, command, &answer))
 	{
@@ -187,8 +209,9 @@ host_submit(Host *host, const Command *given)
 	if (command->timeout_ms == 0 && ops->timeout_ms > 0)
 		command->timeout_ms =
 			given->request.timeout_ms > 0 ? given->request.timeout_ms : ops->timeout_ms;
+	command->submitted_ms = clock_now_ms();
 	command->deadline_ms =
-		command->timeout_ms > 0 ? clock_now_ms() + command->timeout_ms : INT64_MAX;
+		command->timeout_ms > 0 ? command->submitted_ms + command->timeout_ms : INT64_MAX;
 	if (command->state == NULL ||
 		!start_step(host, command, given->needs_admission ? COMMAND_ADMIT : ops->first, &error))
 	{
@@ -258,10 +281,7 @@ host_commands_reply(Host *host, const DcsReply *reply)
 		command = command->next;
 	/* host_commands_process() admits it, after the settings have followed the view */
 	if (command != NULL && command->step == COMMAND_ADMIT)
-	{
-		command->may_be_outdated = reply->outcome != DCS_DONE;
-		command->write.id = 0;
-	}
+		note_comparison(command, reply);
 	else if (command != NULL && command->step == COMMAND_WRITE)
 		advance(host, command, command->ops->replied(command, &node, reply, &answer), &answer);
 }
@@ -278,11 +298,10 @@ host_commands_process(Host *host, int64_t now_ms)
 		CommandNode node = describe_node(host);
 		Answer answer;
 
-		if (command->step == COMMAND_ADMIT &&
-			(!is_reading(command) || now_ms >= command->deadline_ms))
+		if (command->step == COMMAND_ADMIT && now_ms >= admission_due_ms(command))
 		{
-			admit(host, command);
-			continue; /* with its first step */
+			admit(host, command, now_ms);
+			continue; /* with the same command, which may have reached its first step */
 		}
 		id = command->id;
 		if (command->step == COMMAND_CHECK)
@@ -308,9 +327,10 @@ host_commands_due_ms(const Host *host)
 
 	for (const Command *command = host->commands; command != NULL; command = command->next)
 	{
-		if (command->step == COMMAND_CHECK ||
-			(command->step == COMMAND_ADMIT && !is_reading(command)))
+		if (command->step == COMMAND_CHECK)
 			return 0;
+		if (command->step == COMMAND_ADMIT && admission_due_ms(command) < due_ms)
+			due_ms = admission_due_ms(command);
 		if (command->deadline_ms < due_ms)
 			due_ms = command->deadline_ms;
 		if (command->step == COMMAND_WAIT && command->poll_ms != 0 && command->poll_ms < due_ms)
@@ -334,11 +354,11 @@ host_commands_interrupt(Host *host, const char *reason)
 		id = command->id;
 		answer_set(&answer, ANSWER_NOT_READY, reason,
 				   "The command may still be executed; check the state of the cluster.", NULL);
-		if (command->step == COMMAND_ADMIT)
-			command->write.id = 0;
+		if (command->step == COMMAND_ADMIT && command->write.id != 0)
+			note_comparison(command, &(DcsReply){ .outcome = DCS_LOST_RACE }); /* ask again */
 		else if (command->step == COMMAND_ASK)
 			host_command_answered(host, id, &answer);
-		else if (command->ops->interrupt != NULL &&
+		else if (command->step != COMMAND_ADMIT && command->ops->interrupt != NULL &&
 				 command->ops->interrupt(command, &node, &answer))
 			finish(host, command, &answer);
 	}

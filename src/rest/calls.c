@@ -162,6 +162,8 @@ relay_give(Command *command, Answer *answer)
 	SupervisorEnd *end = relay->end;
 	int64_t now_ms = clock_now_ms();
 
+	if (relay->give_up_ms == 0)
+		relay->give_up_ms = now_ms + COMMAND_MS;
 	if (now_ms < relay->give_at_ms)
 		return COMMAND_WAIT;
 	if (now_ms >= relay->give_up_ms)
@@ -296,7 +298,7 @@ start_relay(SupervisorEnd *end, Command command, const json_t *body, Answer *ans
 {
 	const Settings *settings = host_settings(end->host);
 	const ClusterView *view = host_view(end->host);
-	Relay relay = { .end = end, .give_up_ms = clock_now_ms() + COMMAND_MS };
+	Relay relay = { .end = end };
 	RestResult result;
 	bool is_override = json_is_true(json_object_get(body, "override"));
 	bool is_valid = true;

@@ -391,22 +391,29 @@ test_site_keys(Node *a, Node *b)
 	   "a takeover loses against a renewal");
 }
 
-/* The read that precedes a command (node/host_admit.c). */
-static void
-test_read_of_keys(Node *a, Node *b)
+/* What precedes a command (node/host_admit.c): the view is current, or is known not to be. */
+static bool
+view_catches_up(Node *node, uint64_t version)
 {
-	static const char *const keys[] = { "rolling", "operation", NULL };
-	DcsRequest wanted = { .operation = DCS_READ, .key = "unknown", .other_keys = keys };
-	uint64_t version;
+	static const char *const keys[DCS_COMPARED_MAX] = { "config", "rolling", "operation",
+														"failover", "leader" };
+	DcsRequest wanted = { .operation = DCS_COMPARE, .compared = keys };
+	DcsOutcome outcome = send_request(node, &wanted);
 
-	ok(request(a, DCS_CREATE, keys[1], "{}", 0, 0) == DCS_DONE, "create a key that is to be read");
-	version = a->reply.version;
-	ok(send_request(b, &wanted) == DCS_DONE && key_of(b, keys[0]).version == 0 &&
-		   key_of(b, keys[1]).version == version,
-	   "one read shows several keys");
-	ok(request(a, DCS_DELETE, keys[1], NULL, 0, 0) == DCS_DONE &&
-		   send_request(b, &wanted) == DCS_DONE && key_of(b, keys[1]).version == 0,
-	   "and that one of them was deleted");
+	if (outcome == DCS_LOST_RACE &&
+		UNTIL(key_of(node, "operation").version == version, PATIENCE_MS))
+		outcome = send_request(node, &wanted);
+	return outcome == DCS_DONE && key_of(node, "operation").version == version;
+}
+
+static void
+test_comparison(Node *a, Node *b)
+{
+	ok(request(a, DCS_CREATE, "operation", "{}", 0, 0) == DCS_DONE &&
+		   view_catches_up(b, a->reply.version),
+	   "a comparison succeeds once the view has a new key");
+	ok(request(a, DCS_DELETE, "operation", NULL, 0, 0) == DCS_DONE && view_catches_up(b, 0),
+	   "and once it has its deletion");
 }
 
 /* Without transactions what is written with the leader key has a version of its own. */
@@ -621,7 +628,7 @@ test_contract(DcsConfig *config, bool has_transactions)
 		   strcmp(session, dcs_session(a->dcs)) != 0,
 	   "member put gets a new session");
 	test_site_keys(a, b);
-	test_read_of_keys(a, b);
+	test_comparison(a, b);
 }
 
 #endif /* PATRONI_TEST_CONTRACT_H */
