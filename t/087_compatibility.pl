@@ -475,7 +475,8 @@ if ($with_all)
 	wait_both('the primary is none any more', sub {
 		my $d = document($primary[ $_[0] ]);
 		return status_of($primary[ $_[0] ], '/primary') == 503 && $d->{state} eq 'running' && $d->{role} eq 'replica'
-		  && $d->{cluster_unlocked} && document($standby[ $_[0] ])->{cluster_unlocked};
+		  && $d->{cluster_unlocked} && document($standby[ $_[0] ])->{cluster_unlocked}
+		  && ($d->{replication}[0]{state} // '') eq 'streaming';
 	});
 	my $dp = column('PD', 'former primary during a DCS outage', \@primary);
 	my $ds = column('SD', 'standby during a DCS outage', \@standby);
