@@ -10,7 +10,6 @@
 #ifndef PATRONI_COMMAND_COMMAND_H
 #define PATRONI_COMMAND_COMMAND_H
 
-#include "cluster/operations.h"
 #include "command/answer.h"
 #include "config/settings.h"
 #include "dcs/dcs.h"
@@ -94,7 +93,6 @@ struct Command
 
 	/* Set by host_admit(). */
 	bool needs_admission;
-	Intent intent;
 	bool may_be_outdated; /* the view may lack a change that preceded the command */
 
 	/* Set by node/host_command.c. */

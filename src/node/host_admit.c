@@ -56,11 +56,12 @@ intent_of(const Command *command)
 		return rolling_intent(text_of(command->arguments, "operation"), NULL);
 	if (command->ops == &switchover_ops)
 	{
-		const Move *move = command->state; /* only REST gives one */
+		const Move *move = command->state; /* only REST describes its request there */
+		bool is_switchover = move != NULL && move->is_patronis
+								 ? move->is_switchover
+								 : command->request.kind == HA_COMMAND_SWITCHOVER;
 
-		return (move != NULL ? move->is_switchover : command->request.kind == HA_COMMAND_SWITCHOVER)
-				   ? INTENT_SWITCHOVER
-				   : INTENT_OTHER;
+		return is_switchover ? INTENT_SWITCHOVER : INTENT_OTHER;
 	}
 	return command->request.kind == HA_COMMAND_REINITIALIZE ? INTENT_REINIT : INTENT_OTHER;
 }
@@ -75,12 +76,13 @@ host_admits(Host *host, const Command *command, Answer *answer)
 	const char *member =
 		command->request.member[0] != '\0' ? command->request.member : host->settings.name;
 	OperationKeys keys = host_operation_keys(host);
+	Intent intent = intent_of(command);
 	Operations operations;
 	Error why;
 
 	operations_read(&operations, host_store_is_reachable(host) ? host_view(host) : NULL, &keys);
-	if (operations_admit(&operations, command->intent, member, &why) &&
-		operations_reach_members(host->settings.dcs_driver, host_view(host), command->intent, &why))
+	if (operations_admit(&operations, intent, member, &why) &&
+		operations_reach_members(host->settings.dcs_driver, host_view(host), intent, &why))
 		return true;
 	answer_set(answer, ANSWER_IN_USE, why.message, why.detail, why.hint);
 	answer->status = 409;
@@ -104,9 +106,8 @@ host_admit(Host *host, const Command *given)
 	Command command = *given;
 
 	command.needs_admission = command.may_be_outdated = true;
-	command.intent = intent_of(given);
 	if (host_store_is_reachable(host) &&
-		(command.ops->replied != NULL || command.intent != INTENT_OTHER))
+		(command.ops->replied != NULL || intent_of(given) != INTENT_OTHER))
 		command.write =
 			(DcsRequest){ .operation = DCS_COMPARE, .compared = keys, .timeout_ms = COMPARE_MS };
 	return host_submit(host, &command);
