@@ -21,8 +21,8 @@ sub crash
 	my $postmaster = $node->postmaster_pid;
 
 	$node->kill9_part('postmaster');
-	return $cluster->wait_for('the server starts again',
-		sub { ($node->postmaster_pid // $postmaster) != $postmaster && error_of('SELECT 1') eq '' }, every_ms => 200);
+	return $cluster->wait_for('the server starts again, and opens its fence',
+		sub { ($node->postmaster_pid // $postmaster) != $postmaster && error_of('SELECT pg_current_xact_id()') eq '' }, every_ms => 200);
 }
 
 # Another file takes all that df shows as free, except for so many megabytes.
