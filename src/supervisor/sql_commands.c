@@ -26,6 +26,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/prctl.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -306,16 +307,41 @@ execute(const Run *run, const json_t *words, json_int_t timeout_ms)
 	_exit(127);
 }
 
-/* In a child of process_fork(): become patroni_ctl, with both outputs on "fd".  Does not return. */
-void
-sql_commands_execute(Supervisor *supervisor, const json_t *words, int fd)
+/*
+ * Start patroni_ctl for work of the supervisor's own, and release agent->words.  Returns its PID,
+ * or -1 with errno set.  On success *output_fd is a file with both outputs, which the caller closes.
+ */
+pid_t
+sql_commands_start_agent(Supervisor *supervisor, const CtlAgent *agent, int *output_fd)
 {
-	const Run run = { .supervisor = supervisor,
-					  .output_fd = fd,
-					  .errors_fd = fd,
-					  .answer_fd = open("/dev/null", O_WRONLY) };
+	int fd = memfd_create("agent", MFD_CLOEXEC);
+	pid_t pid = fd >= 0 ? process_fork() : -1;
+	int failure = pid < 0 ? errno : EAGAIN;
 
-	execute(&run, words, 0);
+	if (pid == 0)
+	{
+		const Run run = { .supervisor = supervisor,
+						  .output_fd = fd,
+						  .errors_fd = fd,
+						  .answer_fd = open("/dev/null", O_WRONLY) };
+
+		if ((agent->has_own_session ? setsid() : setpgid(0, 0)) < 0 ||
+			prctl(PR_SET_PDEATHSIG, agent->death_signal) != 0)
+			_exit(127);
+		execute(&run, agent->words, 0);
+	}
+	json_decref(agent->words);
+	if (pid > 0 && process_watch(supervisor->processes, pid, agent->exited, agent->context))
+	{
+		*output_fd = fd;
+		return pid;
+	}
+	if (pid > 0)
+		(void) kill(pid, SIGKILL);
+	if (fd >= 0)
+		close(fd);
+	errno = failure;
+	return -1;
 }
 
 /* False, with errno set: there is no child. */

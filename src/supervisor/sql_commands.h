@@ -9,11 +9,22 @@
 
 #include <jansson.h>
 
+#include "daemon/process.h"
 #include "rest/rest.h"
 
 struct Supervisor;
 
-extern void sql_commands_execute(struct Supervisor *supervisor, const json_t *words, int fd);
+typedef struct CtlAgent
+{
+	json_t *words;
+	bool has_own_session; /* and so not the priority that the lease needs (base/priority.c) */
+	int death_signal;	  /* sent to it when the supervisor exits */
+	ProcessExited exited;
+	void *context;
+} CtlAgent;
+
+extern pid_t sql_commands_start_agent(struct Supervisor *supervisor, const CtlAgent *agent,
+									  int *output_fd);
 extern void sql_commands_got(struct Supervisor *supervisor, const json_t *message);
 extern void sql_commands_call(struct Supervisor *supervisor, RestCall call, const json_t *body,
 							  RestCallDone done, void *arg);

@@ -20,8 +20,6 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
-#include <sys/prctl.h>
 #include <unistd.h>
 
 #include "base/clock.h"
@@ -227,32 +225,22 @@ start_agent(Supervisor *supervisor, Job *job, const char *form)
 	static const char *const copying[] = { "__take", "__serve", "__verify", NULL };
 	bool has_own_session = word_index(copying, form) >= 0 &&
 						   backup_is_parallel(backup_section(host_settings(supervisor->host)));
-	int fd = memfd_create("backup", MFD_CLOEXEC);
-	pid_t pid = fd >= 0 ? process_fork() : -1;
+	const CtlAgent agent = { .words = json_pack("[s, s]", "backup", form),
+							 .has_own_session = has_own_session,
+							 .death_signal = SIGTERM,
+							 .exited = agent_exited,
+							 .context = job };
+	pid_t pid = sql_commands_start_agent(supervisor, &agent, &job->output_fd);
 
-	if (pid == 0)
-	{
-		/* the supervisor's session has the priority that the lease needs (base/priority.c) */
-		if ((has_own_session ? setsid() : setpgid(0, 0)) < 0 ||
-			prctl(PR_SET_PDEATHSIG, SIGTERM) != 0)
-			_exit(127);
-		sql_commands_execute(supervisor, json_pack("[s, s]", "backup", form), fd);
-	}
 	job->start_at_ms = clock_now_ms() + RETRY_MS;
-	if (pid > 0 && process_watch(supervisor->processes, pid, agent_exited, job))
+	if (pid < 0)
 	{
-		job->pid = pid;
-		job->output_fd = fd;
-		job->form = form;
-		job->is_killed = false;
+		log_format(LOG_LEVEL_WARNING, "could not start the backup process: %s", strerror(errno));
 		return;
 	}
-	log_format(LOG_LEVEL_WARNING, "could not start the backup process: %s",
-			   strerror(pid < 0 ? errno : EAGAIN));
-	if (pid > 0)
-		(void) kill(pid, SIGKILL);
-	if (fd >= 0)
-		close(fd);
+	job->pid = pid;
+	job->form = form;
+	job->is_killed = false;
 }
 
 static bool

@@ -13,8 +13,6 @@
 #include <errno.h>
 #include <signal.h>
 #include <string.h>
-#include <sys/mman.h>
-#include <sys/prctl.h>
 #include <unistd.h>
 
 #include "base/clock.h"
@@ -91,30 +89,21 @@ check_exited(void *context, pid_t pid, int wait_status)
 static void
 start_check(Supervisor *supervisor)
 {
-	int fd = memfd_create("check", MFD_CLOEXEC);
-	pid_t pid = fd >= 0 ? process_fork() : -1;
+	const CtlAgent agent = { .words = json_pack("[s]", "check-agent"),
+							 .has_own_session = true,
+							 .death_signal = SIGKILL,
+							 .exited = check_exited };
+	pid_t pid = sql_commands_start_agent(supervisor, &agent, &driver.output_fd);
 
-	if (pid == 0)
-	{
-		/* the supervisor's session has the priority that the lease needs (base/priority.c) */
-		if (setsid() < 0 || prctl(PR_SET_PDEATHSIG, SIGKILL) != 0)
-			_exit(127);
-		sql_commands_execute(supervisor, json_pack("[s]", "check-agent"), fd);
-	}
 	driver.last_ms = clock_now_ms();
 	driver.reloaded_ms = 0;
-	if (pid > 0 && process_watch(supervisor->processes, pid, check_exited, NULL))
+	if (pid < 0)
 	{
-		driver.pid = pid;
-		driver.output_fd = fd;
-		driver.is_canceled = false;
+		report_failure(strerror(errno));
 		return;
 	}
-	report_failure(strerror(pid < 0 ? errno : EAGAIN));
-	if (pid > 0)
-		(void) kill(pid, SIGKILL);
-	if (fd >= 0)
-		close(fd);
+	driver.pid = pid;
+	driver.is_canceled = false;
 }
 
 /* Keep *since_ms at the time when the condition began to hold, or at 0. */
