@@ -16,7 +16,7 @@
 
 #include "base/file.h"
 
-/* docs/reference/security.md lists them. */
+/* docs/internals/secrets.md lists them. */
 typedef enum RootStep
 {
 	ROOT_ARGUMENT,	 /* a file, editor or pager that root has named */

@@ -348,7 +348,7 @@ changes_to_json(const SiteLease *lease)
 }
 
 /*
- * Both sites as the witness last showed them, the primary site first; docs/reference/two-sites.md describes
+ * Both sites as the witness last showed them, the primary site first; docs/reference/rest.md describes
  * the fields.  Returns a new object, or NULL when out of memory.
  */
 json_t *

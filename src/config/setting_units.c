@@ -207,7 +207,7 @@ warn_of_async(const json_t *options, const char *path, const Reporter *reporter)
 		(json_is_string(value) && strcmp(json_string_value(value), "y") == 0))
 		report(reporter, false, path, false,
 			   "archive-async can mix the WAL of two servers in the archive; see "
-			   "docs/reference/backups.md");
+			   "docs/backup-restore.md");
 }
 
 /* Warn if the value at "path" is a valid number that probably means something unintended. */

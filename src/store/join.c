@@ -25,8 +25,7 @@
 
 #define PATIENCE_MS 30000 /* an election or a busy node explains no longer wait */
 
-#define VERSION_HINT \
-	"Install the same minor version of etcd on all nodes; see docs/reference/built-in-dcs.md."
+#define VERSION_HINT "Install the same minor version of etcd on all nodes; see docs/upgrade.md."
 
 static const char *
 own_peer(const Keeper *keeper)

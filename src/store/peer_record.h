@@ -10,8 +10,8 @@
 #include "config/own_store.h"
 
 #define PEER_RECORD_HINT \
-	"Restore the former list unless you are following \"Changing members\" in " \
-	"docs/reference/built-in-dcs.md."
+	"Restore the former list unless you are following \"Editing the list of nodes by hand\" " \
+	"in docs/dcs.md."
 
 extern json_t *peer_record_read(const char *data_dir);
 extern bool peer_record_write(const char *data_dir, const json_t *members, const json_t *self);

@@ -91,7 +91,7 @@ node_groups_can_change(const CtlCluster *all, const json_t *health)
 	{
 		if (node_named(health, "members", text_of(member, "name")) != member)
 			return ctl_refuse("Several groups have a member \"%s\", so the nodes can be changed "
-							  "only by editing \"members\"; see docs/reference/nodes.md",
+							  "only by editing \"members\"; see docs/dcs.md",
 							  text_of(member, "name"));
 	}
 	return true;

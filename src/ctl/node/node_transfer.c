@@ -315,9 +315,7 @@ is_same_for_all(const json_t *document, const json_t *node)
 									   "citus.group",
 									   "raft.self_addr",
 									   "raft.bind_addr",
-
 									   "restapi.connect_address",
-
 									   "postgresql.connect_address" };
 
 	for (size_t i = 0; i < sizeof(own) / sizeof(own[0]); i++)

@@ -445,7 +445,7 @@ restore_stanza_may_replace(const Ctl *ctl, const json_t *plan, Error *error)
 	if (json_object_get(ctl->document, "multisite") != NULL)
 	{
 		error_set(error, "cannot restore two sites from your own pgBackRest repository");
-		error_hint(error, "Return to one site first, as docs/reference/two-sites.md describes.");
+		error_hint(error, "Return to one site first, as docs/multisite.md describes.");
 		return false;
 	}
 	warn_of_clones(plan);

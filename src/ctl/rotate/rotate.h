@@ -15,7 +15,7 @@
 #include "ctl/check/check.h"
 
 /* For hints: the procedure for clusters that "rotate-password" refuses. */
-#define ROTATE_BY_HAND "\"Changing passwords by hand\" in docs/reference/security.md"
+#define ROTATE_BY_HAND "\"Changing passwords by hand\" in docs/security.md"
 
 typedef struct Rotate
 {

@@ -175,7 +175,7 @@ rotate_dcs_is_private(Rotate *rotate)
 		return ok;
 	error_set(&rotate->error, "cannot rotate the password of a DCS that %d clusters use",
 			  n_clusters);
-	error_hint(&rotate->error, "Change it by hand, as in docs/reference/security.md.");
+	error_hint(&rotate->error, "Change it by hand, as in docs/security.md.");
 	return false;
 }
 

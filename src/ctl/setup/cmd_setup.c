@@ -28,6 +28,7 @@
 #include <sys/timex.h>
 #include <unistd.h>
 
+#include "base/address.h"
 #include "base/file.h"
 #include "base/privilege.h"
 #include "cluster/text.h"
@@ -1027,9 +1028,10 @@ print_next_steps(const Setup *setup, bool is_first)
 static const char *
 port_in(const char *address)
 {
-	const char *colon = strrchr(address, ':');
+	HostPort parts;
 
-	return colon != NULL ? colon + 1 : "default";
+	(void) address_split(address, strlen(address), &parts);
+	return parts.port_text != NULL ? parts.port_text : "default";
 }
 
 static void

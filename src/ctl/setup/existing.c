@@ -110,7 +110,7 @@ is_in_place(const Server *server, Fact file, const char *name, Error *error)
 	error_set(error, "the server uses \"%s\" instead of \"%s/%s\"", fact(server, file),
 			  server->config_directory, name);
 	error_hint(error, "Move the file and restart the server, or write the configuration by hand: "
-					  "see docs/reference/attach.md.");
+					  "see docs/adopt-existing.md.");
 	return false;
 }
 

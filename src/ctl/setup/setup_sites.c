@@ -23,6 +23,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/address.h"
 #include "base/file.h"
 #include "base/privilege.h"
 #include "base/remove_tree.h"
@@ -210,7 +211,10 @@ find_first_hosts(Plan *plan, const LocalConfig *local)
 	config_problems_init(&problems);
 	if (own_store_settings(&store, local, &problems) && store.n_voters > 0)
 	{
-		plan->peer_port = (int) strtol(strrchr(store.voters[0].peer, ':') + 1, NULL, 10);
+		HostPort peer;
+
+		(void) address_split(store.voters[0].peer, strlen(store.voters[0].peer), &peer);
+		plan->peer_port = peer.port;
 		for (int k = 0; nodes == NULL && k < store.n_voters; k++)
 			json_array_append_new(plan->hosts[0], json_string(store.voters[k].host));
 	}
@@ -252,7 +256,7 @@ can_be_first_site(const Plan *plan)
 {
 	if (plan->settings.multisite.is_enabled)
 		return ctl_refuse("this cluster is one of two sites already. To replace the other, see "
-						  "\"Returning to one site\" in docs/reference/two-sites.md");
+						  "\"Returning to one site\" in docs/multisite.md");
 	if (plan->settings.citus.is_enabled)
 		return ctl_refuse(MULTISITE_NO_CITUS);
 	if (json_object_get(plan->file, "members") == NULL ||
@@ -260,7 +264,7 @@ can_be_first_site(const Plan *plan)
 		strcmp(plan->settings.dcs_driver, "raft") != 0)
 		return ctl_refuse(
 			"%s is not a file that all nodes share, with \"members\" and the built-in "
-			"DCS. Add the section \"multisite\" by hand; see docs/reference/two-sites.md",
+			"DCS. Add the section \"multisite\" by hand; see docs/multisite.md",
 			plan->path);
 	return true;
 }

@@ -11,7 +11,7 @@
 #include "ctl/site/witness.h"
 #include "ctl/store_update.h"
 
-#define SEE_MANUAL "See \"Returning to one site\" in docs/reference/two-sites.md."
+#define SEE_MANUAL "See \"Returning to one site\" in docs/multisite.md."
 
 static bool
 refuse(const char *message)

@@ -4,7 +4,7 @@
  *      The list of what only one side of a migration, rollback or downgrade provides.
  *
  * Add a row for each feature whose absence an operator would not notice in time, and update the
- * table in docs/reference/compat-package.md.
+ * table in docs/internals/packages.md.
  *-------------------------------------------------------------------------
  */
 #include "supervisor/migration/migration_items.h"
