@@ -72,8 +72,7 @@ chmod 0755, "$cluster->{base}/pg_rewind";
 for my $node ($cluster->nodes)
 {
 	$node->{config}{postgresql}{bin_name}{pg_rewind} = "$cluster->{base}/pg_rewind";
-	$node->write_config;
-	$node->reload;
+	$node->reconfigure;
 }
 
 # An old primary whose pg_rewind waits; itself, its offset in the log, the leader.

@@ -32,8 +32,7 @@ is($cluster->leader, $one, 'the leader leads on');
 is($three->rest('/patroni')->{status}, 200, 'the member answers');
 
 $three->{config}{postgresql}{authentication}{replication}{password} = $right;
-$three->write_config;
-$three->reload;
+$three->reconfigure;
 $cluster->wait_until_streaming;
 is($three->sql('SELECT pg_is_in_recovery()'), 't', 'with the right password and a reload it becomes a standby');
 
@@ -46,8 +45,7 @@ $two->wait_for_log(qr/password authentication failed for user "replicator"/, $of
 for my $node ($one, $two, $three)
 {
 	$node->{config}{postgresql}{authentication}{replication}{password} = 'new one';
-	$node->write_config;
-	$node->reload;
+	$node->reconfigure;
 }
 $cluster->wait_until_streaming;
 ok(1, 'a changed password is taken over by a reload');

@@ -87,8 +87,7 @@ is($node->postmaster_pid, $postmaster, 'without a restart');
 
 # pg_hba.conf, too.
 push @{ $node->{config}{postgresql}{pg_hba} }, 'host all all 192.0.2.0/24 reject';
-$node->write_config;
-$node->reload;
+$node->reconfigure;
 $node->wait_for_sql("SELECT count(*) = 1 FROM pg_hba_file_rules WHERE address = '192.0.2.0'");
 ok(1, 'pg_hba rules are taken over');
 unlike($node->log_text, qr/skipping missing configuration file/, 'the server misses no file');

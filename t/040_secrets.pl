@@ -70,11 +70,9 @@ my $offset = $two->log_size;
 PatroniCluster::spew($two->{yaml}, PatroniCluster::slurp($two->{yaml}) =~ s/^(\s+password: )("repl)/$1\[$2/mr);
 $two->reload;
 $two->wait_for_log(qr/could not reload the configuration/, $offset);
-$two->write_config;
-$two->reload;
+$two->reconfigure;
 $two->{config}{postgresql}{authentication}{rewind}{password} = "another $two->{passwords}{rewind}";
-$two->write_config;
-$two->reload;
+$two->reconfigure;
 $two->wait_for_log(qr/reloaded the configuration/, $offset);
 
 # --- who has seen a password? ---

@@ -234,32 +234,28 @@ for my $tags ({ nosync => JSON::PP::true }, { sync_priority => 0 })
 	my $word = JSON::PP::encode_json($tags);
 
 	$sync->{config}{tags} = $tags;
-	$sync->write_config;
-	$sync->reload;
+	$sync->reconfigure;
 	$cluster->wait_for("$word: the other standby is synchronous", sub {
 		($cluster->key_json('sync')->{sync_standby} // '') eq $other->{name};
 	});
 	$writer->wait_for_more;
 	pass("$word: the other standby is synchronous");
 	$sync->{config}{tags} = {};
-	$sync->write_config;
-	$sync->reload;
+	$sync->reconfigure;
 }
 {
 	my ($sync) = @{ $cluster->wait_until_synchronous };
 	my ($other) = grep { $_ != $sync } $cluster->standbys;
 
 	$other->{config}{tags} = { sync_priority => 5 };
-	$other->write_config;
-	$other->reload;
+	$other->reconfigure;
 	$cluster->wait_for('sync_priority: the one with more is synchronous', sub {
 		($cluster->key_json('sync')->{sync_standby} // '') eq $other->{name};
 	});
 	$writer->wait_for_more;
 	pass('sync_priority: the one with more is synchronous');
 	$other->{config}{tags} = {};
-	$other->write_config;
-	$other->reload;
+	$other->reconfigure;
 }
 
 # a standby that lags

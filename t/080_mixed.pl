@@ -39,8 +39,6 @@ sub patroni_ctl { ($status, $out, $err) = $cluster->patroni_ctl(@_); return $out
 sub seen { diag("status $status\n$out\n$err"); return; }
 sub member { my ($node) = @_; return $cluster->key_json("members/$node->{name}") // {}; }
 
-sub started_at { return $_[0]->sql('SELECT pg_postmaster_start_time()'); }
-
 sub is_checked
 {
 	my ($primary, $standby) = @_;
@@ -119,11 +117,11 @@ sub change_configuration
 	# the standby first, as a larger value asks for
 	for my $node ($standby, $leader)
 	{
-		my $before = started_at($node);
+		my $before = $node->started_at;
 
 		$restart{ $node->{name} }->('restart', $scope, $node->{name}, '--pending', '--force');
 		like($out, qr/^Success: restart on member $node->{name}$/m, "$what: restart of $name{$node->{name}}") or seen;
-		isnt(started_at($node), $before, 'it has been restarted');
+		isnt($node->started_at, $before, 'it has been restarted');
 		is($node->sql('SHOW max_connections'), $value, 'with the new value');
 	}
 	$cluster->wait_for("$what: no restart is pending", sub { pending() eq '' });
@@ -137,11 +135,11 @@ sub change_configuration
 sub restart_over_http
 {
 	my ($node) = @_;
-	my $before = started_at($node);
+	my $before = $node->started_at;
 	my $answer = $node->rest('/restart', method => 'POST', body => {}, auth => 'operator:ctl%20secret', timeout => 120);
 
 	is($answer->{status}, 200, "POST /restart to $name{$node->{name}}");
-	isnt(started_at($node), $before, 'it has been restarted');
+	isnt($node->started_at, $before, 'it has been restarted');
 	$cluster->wait_for_leader(is => $node);
 	$cluster->wait_until_published;
 }
@@ -196,8 +194,7 @@ sub set_tags
 	my ($node, %tags) = @_;
 
 	$node->{config}{tags} = \%tags;
-	$node->write_config;
-	$node->reload;
+	$node->reconfigure;
 	$cluster->wait_for("the tags of $node->{name} are in the store", sub {
 		JSON::PP->new->canonical->encode(member($node)->{tags} // {}) eq JSON::PP->new->canonical->encode(\%tags);
 	});

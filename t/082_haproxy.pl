@@ -189,8 +189,7 @@ is($cluster->lost_writes, 0, 'no acknowledged write is lost');
 
 my ($tagged, $other) = $cluster->standbys;
 $tagged->{config}{tags} = { noloadbalance => JSON::PP::true };
-$tagged->write_config;
-$tagged->reload;
+$tagged->reconfigure;
 $cluster->wait_for('a member that is tagged noloadbalance gets no clients', sub {
 	up()->{replicas} eq $other->{name};
 }, every_ms => 100);

@@ -90,8 +90,7 @@ sub nosync
 	my ($node, $word) = @_;
 
 	$node->{config}{tags} = { nosync => $word };
-	$node->write_config;
-	$node->reload;
+	$node->reconfigure;
 }
 
 sub nosync_is_heeded

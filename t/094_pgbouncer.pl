@@ -231,8 +231,7 @@ my $wrong = "not the secret $$";
 
 $offset = $one->log_size;
 $one->{config}{pgbouncer}{password} = $wrong;
-$one->write_config;
-$one->reload;
+$one->reconfigure;
 $one->wait_for_log(qr/"app" of PgBouncer "app1".* could not be paused now: .*authentication failed.*\n.*HINT:.*pgbouncer\.username/, $offset);
 ok(1, 'a wrong password is said at the reload');
 

@@ -256,8 +256,7 @@ $cluster->stop_beside('pgbouncer', 'KILL');
 $proxies->start_pgbouncer('so_reuseport = 1');
 $cluster->wait_for('PgBouncer is up', sub { $proxies->console('SHOW VERSION') });
 delete $_->{config_directory} for values %{ $standby->{config}{pgbouncer}{instances} };
-$standby->write_config;
-$standby->reload;
+$standby->reconfigure;
 $cluster->is_soon(sub { my $text = complaints(); scalar grep { $text =~ /^$_->{name}: PgBouncer .* has so_reuseport/m } $new, $standby },
 	2, 'check reports so_reuseport, with and without config_directory');
 

@@ -22,8 +22,7 @@ sub set_rules
 	my (@rules) = @_;
 
 	$leader->{config}{postgresql}{pg_hba} = [@rules];
-	$leader->write_config;
-	$leader->reload;
+	$leader->reconfigure;
 }
 
 # The leader takes no standbys any more, and is slow to say so: the walreceiver

@@ -110,8 +110,7 @@ for (1 .. $runs)
 my $leader = $cluster->wait_for_leader;
 
 $two->{config}{tags}{nostream} = JSON::PP::true;
-$two->write_config;
-$two->reload;
+$two->reconfigure;
 $cluster->is_soon(sub { $cluster->key_json('members/node2')->{replication_state} }, 'in archive recovery', 'nostream ends the stream');
 push @times, $leader->sql('INSERT INTO marks VALUES (1); SELECT clock_timestamp()');
 $leader->sql('INSERT INTO marks VALUES (1); SELECT pg_switch_wal()');

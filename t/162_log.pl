@@ -29,8 +29,7 @@ unlike($node->log_text, qr/starting patroni_supervisor/, 'and no more');
 # A reload changes it, and a file that was moved away is made anew.
 rename $file, "$file.moved" or die $!;
 $node->{config}{log} = { %{ $node->{config}{log} }, type => 'json', format => ['levelname', { message => 'text' }] };
-$node->write_config;
-$node->reload;
+$node->reconfigure;
 $cluster->wait_for('the reload is logged', sub { grep { /reloaded the configuration/ } records() });
 my @after_reload = records();
 shift @after_reload until $after_reload[0] =~ /reloaded the configuration/;
@@ -49,8 +48,7 @@ is(scalar(grep { /starting patroni_supervisor/ } records()), 0, 'a logger has a 
 # Back to standard error.
 my $offset = $node->log_size;
 delete $node->{config}{log};
-$node->write_config;
-$node->reload;
+$node->reconfigure;
 $cluster->wait_for('the process that wrote the file has ended', sub { !grep { /patroni_log/ } map {
 	-e "/proc/$_/comm" ? PatroniCluster::slurp("/proc/$_/comm") : '' } PatroniCluster::process_tree($node->{supervisor_pid}) });
 $node->stop;

@@ -53,8 +53,7 @@ hears($one, 'on_start replica', 'a start after a crash');
 
 $cluster->settle;
 $two->{config}{compat_version} = '3.0.2';
-$two->write_config;
-$two->reload;
+$two->reconfigure;
 hears($two, 'on_reload master', 'the word of Patroni 3');
 like($two->rest('/metrics')->{content}, qr/^patroni_master[{].* 1$/m, 'and its metric');
 $two->stop;

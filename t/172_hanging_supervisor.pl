@@ -22,8 +22,7 @@ $writer->wait_for_more;
 
 # Now there is one.
 $new->{config}{tags} = {};
-$new->write_config;
-$new->reload;
+$new->reconfigure;
 $cluster->wait_for_leader(is => $new);
 $cluster->wait_for('health checks find a primary again', sub { $new->rest('/primary')->{status} == 200 });
 ok(1, 'health checks find a primary again');

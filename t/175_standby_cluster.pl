@@ -24,25 +24,16 @@ sub config
 	$config->{postgresql}{callbacks}{on_role_change} = "sh -c 'echo \$1 > $node->{directory}/role'";
 }
 
-my $first = PatroniCluster->new('first', members => 2, dcs => \%dcs, config => \&config);
-my $second = PatroniCluster->new('second', members => 0, dcs => { %dcs, standby_cluster => source($first) }, config => \&config);
+my $first = PatroniCluster->new('first', commands => { timeout => 180 }, members => 2, dcs => \%dcs, config => \&config);
+my $second = PatroniCluster->new('second', commands => { timeout => 180 }, members => 0, dcs => { %dcs, standby_cluster => source($first) }, config => \&config);
 my ($three, $four) = map { $second->add_node("node$_") } 3, 4;
 my @all = ($first->nodes, $second->nodes);
-
-sub ctl
-{
-	my ($cluster, @words) = @_;
-	my ($status, $out, $err) = $cluster->patroni_ctl(@words, '--force');
-
-	die "@words: $out $err" if $status != 0;
-	return "$out\n$err";
-}
 
 # The command takes one port, as hosts of their own have the same.
 sub demote
 {
 	my ($cluster, $to, @more) = @_;
-	my $out = ctl($cluster, 'demote-cluster', '--host', $to->leader->{host}, '--port', $to->leader->{port}, '--primary-slot-name', 'other_site', @more);
+	my $out = ($cluster->nodes)[0]->succeeds('demote-cluster', '--host', $to->leader->{host}, '--port', $to->leader->{port}, '--primary-slot-name', 'other_site', @more, '--force');
 
 	$cluster->edit_config({ standby_cluster => source($to) });
 	return $out;
@@ -113,7 +104,7 @@ for my $pair (([ $first, $second ], [ $second, $first ]) x ($ENV{RUNS} || 1))
 		like($out, qr/ends at \Q$end\E on timeline \d+\nThe other site has received all of it/, 'the demotion prints where the WAL ends');
 	}
 	is(join('', map { $_->sql('SELECT pg_is_in_recovery()') } @all), 'tttt', 'no primary is left before the other is promoted');
-	unlike(ctl($to, 'promote-cluster'), qr/WARNING:/, 'a promotion with all WAL has no warning');
+	unlike(($to->nodes)[0]->succeeds('promote-cluster', '--force'), qr/WARNING:/, 'a promotion with all WAL has no warning');
 	$writer->wait_for_more;
 	all_follow($to, "$to->{name} is promoted");
 	is($to->lost_writes($writer), 0, 'no write is lost');

@@ -41,8 +41,7 @@ $cluster->start_etcd;
 for my $node ($cluster->nodes)
 {
 	$node->{config}{etcd3}{hosts} = "127.0.0.1:$cluster->{etcd_port}";
-	$node->write_config;
-	$node->reload;
+	$node->reconfigure;
 }
 $leader = $cluster->wait_for_leader;
 $cluster->wait_until_streaming;

@@ -153,8 +153,7 @@ $cluster->is_soon(sub { finding('slot_lost') }, 'none', 'until it is dropped', e
 create_slot('last');
 $standby->wait_for_sql(q{SELECT current_setting('hot_standby_feedback')::bool});
 $standby->{config}{tags}{nofailover} = JSON::PP::true;
-$standby->write_config;
-$standby->reload;
+$standby->reconfigure;
 $cluster->is_soon(sub { $standby->sql('SHOW hot_standby_feedback') }, 'off', 'a member tagged nofailover does not hold back vacuum');
 
 done_testing();

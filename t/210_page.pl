@@ -226,8 +226,7 @@ is($one->postmaster_pid, $pid, 'a page of another site restarts nothing');
 my $certificate = PatroniCluster::make_certificate("$cluster->{base}/rest");
 $one->{config}{restapi} = { %{ $one->{config}{restapi} }, authentication => $authentication, protect_config => JSON::PP::true,
 	certfile => "$certificate.crt", keyfile => "$certificate.key", cafile => "$certificate.crt" };
-$one->write_config;
-$one->reload;
+$one->reconfigure;
 $cluster->wait_for('HTTPS', sub { $one->rest_over_tls('/overview')->{json}{restricted} });
 $browser->visit(url($one) =~ s/^http/https/r);
 verdict_is('degraded', 'over HTTPS, without a login');

@@ -84,8 +84,7 @@ finds('node2: it has no slot', 'node2: it would refuse a switchover', 'node2: th
 
 # A delayed standby reconnects only after its delay, which is no problem.
 delete $two->{config}{postgresql}{recovery_conf};
-$two->write_config;
-$two->reload;
+$two->reconfigure;
 $two->wait_for_sql(q{SELECT current_setting('recovery_min_apply_delay') = '0'});
 $one->sql('ALTER ROLE replicator NOLOGIN');
 $one->sql('SELECT pg_terminate_backend(pid, 10000) FROM pg_stat_replication; CREATE TABLE more AS SELECT generate_series(1, 1000)');

@@ -6,7 +6,7 @@ use warnings;
 
 use Browser;
 use PatroniCluster;
-use SetupCluster qw(setup_cluster ctl_on);
+use SetupCluster qw(setup_cluster);
 use Test::More;
 
 plan skip_all => 'chromedriver is not installed' unless PatroniCluster::program('chromedriver');
@@ -15,7 +15,7 @@ plan skip_all => 'network namespaces cannot be made' unless PatroniCluster::can_
 
 my $cluster = setup_cluster('page_default');
 my @nodes = $cluster->nodes;
-my ($printed) = ctl_on($nodes[0], qw(setup --force)) =~ /psql '(.*)'/;
+my ($printed) = $nodes[0]->ctl(qw(setup --force)) =~ /psql '(.*)'/;
 my ($password) = PatroniCluster::slurp($nodes[0]{yaml}) =~ /username: admin\s+password: "?([^\s"]+)/;
 
 $_->start for @nodes;
@@ -46,18 +46,12 @@ sub press
 sub holds
 {
 	my ($node, $condition) = @_;
-	my $said = ctl_on($node, qw(query -m), $node->{host}, '-c', "SELECT 6 * 7 WHERE $condition");
+	my $said = $node->ctl(qw(query -m), $node->{host}, '-c', "SELECT 6 * 7 WHERE $condition");
 
 	return scalar($said =~ /^42\b/m);
 }
 
-sub wait_until_healthy
-{
-	$cluster->wait_for('the cluster is healthy', sub { ctl_on($nodes[0], 'list') =~ /Health: healthy \(3 of 3/ }, every_ms => 500);
-	return;
-}
-
-wait_until_healthy();
+$nodes[0]->wait_until_healthy(3, every_ms => 500);
 $browser->resize(1280);
 $browser->visit("https://$nodes[0]{host}:8008/");
 shows('#nodes tbody', qr/^(\S+\s+([\d.]+ [MGT]B\s+){2}1\d\.\d+\s+[\d.]+ (s|min)\s+\d+\.\d+\.\d+\s*){3}$/, 'free space, versions and uptime of each node');
@@ -77,7 +71,7 @@ $cluster->wait_for('the new value', sub { holds($other, q{current_setting('temp_
 
 press($_) for qw(rolling-restart cancel-rolling-restart);
 $cluster->is_soon(sub { $browser->evaluate('fetch("overview").then(response => response.json())')->{operation}{state} }, 'canceled', 'a rolling restart is canceled');
-wait_until_healthy();
+$nodes[0]->wait_until_healthy(3, every_ms => 500);
 
 for my $action (qw(restart reinitialize rolling-restart))
 {
@@ -91,7 +85,7 @@ for my $action (qw(restart reinitialize rolling-restart))
 		$cluster->wait_for("$node->{name} has another server", sub { ($node->postmaster_pid // $pid{$node}) != $pid{$node} });
 	}
 	$cluster->wait_for('it streams', sub { holds($other, 'EXISTS (TABLE pg_stat_wal_receiver)') }, every_ms => 500) if !$is_rolling;
-	wait_until_healthy();
+	$nodes[0]->wait_until_healthy(3, every_ms => 500);
 }
 shows('#scheduled', qr/^No switchover or restart/, 'the rolling restart ends');
 
@@ -100,7 +94,7 @@ is($browser->evaluate($post, $_, "admin:$password"), 400, "invalid: $_")
   for '{"action": "restart"}', '{"action": "remove", "member": "a"}', '{"action": "reinitialize", "member": "a", "schedule": "2099-01-01"}';
 
 my $repository = PatroniCluster::make_directory("$cluster->{base}/backup");
-like(ctl_on($nodes[0], qw(backup enable --force --repository), $repository), qr/^0 /, 'backups are enabled');
+like($nodes[0]->ctl(qw(backup enable --force --repository), $repository), qr/^0 /, 'backups are enabled');
 shows('#backups', qr/WAL archiving: working\s+Last backup: [\d :-]+ UTC\s+Last verified: never/, 'the state of archiving and backups');
 
 shows('#verdict', qr/Healthy/, 'the verdict');
@@ -113,7 +107,7 @@ for my $width (390, 1280)
 
 # nothing listens on port 9999 of that node
 ok($browser->evaluate('document.querySelector("#proxies").hidden'), 'without proxies, their panel is hidden');
-ctl_on($nodes[0], qw(edit-config --force), map { ('-s', "proxies.$_") }
+$nodes[0]->ctl(qw(edit-config --force), map { ('-s', "proxies.$_") }
 	  "hosts.haproxy1={type: haproxy, host: $other->{host}, port: 5000, local: true}", "haproxy.instances.haproxy1-1.host=$other->{host}",
 	'hosts.haproxy2={type: haproxy, host: lb2, port: 5000, virtual_ip: 10.0.0.100}');
 shows('#proxies tbody', qr/localhost:5000.*cannot control it.*lb2\s+10.0.0.100:5000(?!.*cannot)/s, 'the proxies, their addresses and which is down');

@@ -133,8 +133,7 @@ ok($cluster->wait_for('list tells', sub { ($cluster->patroni_ctl('list'))[1] =~ 
 ok($cluster->wait_for('explain() tells', sub { ($two->try_sql('SELECT * FROM patroni.explain()'))[1] =~ /^node1.*$waits/m }),
 	'so does explain()');
 $two->{config}{tags}{nofailover} = JSON::PP::false;
-$two->write_config;
-$two->reload;
+$two->reconfigure;
 ok($one->wait_for_log(qr/cloning this member again: its data directory is a copy that cannot become consistent/, $offset),
 	'a copy from beyond the fork is recognized');
 has_same_rows('it is cloned again, although remove_data_directory_on_* are off');

@@ -66,8 +66,7 @@ unlike($middle->log_text($offset), qr/WAL replay on this member is paused/, 'whi
 # --- behind a member tagged nostream ---
 
 $middle->{config}{tags}{nostream} = JSON::PP::true;
-$middle->write_config;
-$middle->reload;
+$middle->reconfigure;
 $cluster->wait_for('the tag is published', sub { $cluster->key_json('members/node2')->{tags}{nostream} });
 $cluster->edit_config({ slots => { feed => { type => 'logical', database => 'postgres', plugin => 'pgoutput' } } });
 $cluster->is_soon(sub { ($end->try_sql(q{SELECT reason ~ '"node2", which is tagged nostream' FROM patroni.slot WHERE name = 'feed'}))[1] },

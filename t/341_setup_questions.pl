@@ -8,7 +8,7 @@ use PatroniCluster;
 use POSIX ();
 use Test::More;
 
-my $cluster = PatroniCluster->new('setup', members => 0);
+my $cluster = PatroniCluster->new('setup', commands => { timeout => 180 }, members => 0);
 my $base = $cluster->{base};
 my $three = '127.0.0.1,127.0.0.2,127.0.0.3';
 my %port = map { $_ => PatroniCluster::free_port() } qw(postgres rest);
@@ -16,15 +16,7 @@ my %port = map { $_ => PatroniCluster::free_port() } qw(postgres rest);
 local @ENV{qw(PATRONI_POSTGRESQL_BIN_DIR PATRONI_POSTGRESQL_DATA_DIR PATRONI_POSTGRESQL_LISTEN PATRONI_RESTAPI_LISTEN)} =
   ($ENV{PG_BINDIR}, "$base/data", "127.0.0.1:$port{postgres}", "127.0.0.1:$port{rest}");
 
-# Exit status, output and errors in one text.
-sub ctl
-{
-	my ($input, @words) = @_;
-
-	return join ' ', $cluster->patroni_ctl({ config => undef, input => $input }, @words);
-}
-
-sub setup { my ($name, $input, @words) = @_; return ctl($input, 'setup', "$base/$name.yml", @words); }
+sub setup { my ($name, $input, @words) = @_; return $cluster->ctl({ input => $input }, 'setup', "$base/$name.yml", @words); }
 sub text { my ($name) = @_; return PatroniCluster::slurp("$base/$name"); }
 sub mode { my ($name) = @_; return sprintf '%o', (stat "$base/$name")[2] & oct 777; }
 sub files { my ($name) = @_; return join ' ', map { s{.*/}{}r } sort glob "$base/$name*"; }
@@ -62,14 +54,14 @@ like(setup('asked', '', '--force', '--secure'), qr/^0 /, 'setup can be repeated'
 is_deeply({ map { $_ => text($_) } keys %before }, \%before, 'and changes nothing');
 rename "$base/asked.ca.key", "$base/offline" or die $!;
 like(setup('asked', ''), qr/^0 /, 'a node that has its certificate does not need the key of the CA');
-like(ctl('', '-c', "$base/asked.yml", 'renew-certificate'), qr/^1 .*asked.ca.key.*Copy the file/s, 'renewal does');
+like($cluster->ctl('-c', "$base/asked.yml", 'renew-certificate'), qr/^1 .*asked.ca.key.*Copy the file/s, 'renewal does');
 PatroniCluster::spew("$base/asked.ca.key", text('syncy.ca.key'));
-like(ctl('', '-c', "$base/asked.yml", 'renew-certificate'), qr/^1 .*is not the key of/s, 'and refuses the key of another CA');
+like($cluster->ctl('-c', "$base/asked.yml", 'renew-certificate'), qr/^1 .*is not the key of/s, 'and refuses the key of another CA');
 rename "$base/offline", "$base/asked.ca.key" or die $!;
 is((PatroniCluster::run_command([ 'sh', '-c', "ulimit -c 0; ulimit -f 0; exec patroni_ctl -c $base/asked.yml renew-certificate" ]))[0],
 	128 + POSIX::SIGXFSZ(), 'a renewal is killed while it writes the file');
 is(text('asked-node.pem'), $before{'asked-node.pem'}, 'failed and interrupted renewals keep the certificate');
-like(ctl('', '-c', "$base/asked.yml", 'renew-certificate'), qr/^0 .*will be used when PostgreSQL starts/s, 'renewal on a stopped node');
+like($cluster->ctl('-c', "$base/asked.yml", 'renew-certificate'), qr/^0 .*will be used when PostgreSQL starts/s, 'renewal on a stopped node');
 for my $bad ([ 'of another CA', text('syncy-node.pem') ], [ 'that is empty', '' ])
 {
 	PatroniCluster::spew("$base/asked-node.pem", $bad->[1]);
@@ -96,8 +88,8 @@ like(setup('asked', '', '--witness'), qr/^0 .*as postgres:\n +patroni_store \S+ 
 {
 	local $ENV{PATRONICTL_CONFIG_FILE} = "$base/variable.yml";
 
-	like(ctl('', qw(setup --force --secure --members 127.0.0.1)), qr/^0 Wrote \S+variable.yml/, 'PATRONICTL_CONFIG_FILE names the file to create');
-	like(ctl('', qw(setup --force)), qr/^0 .*patroni_supervisor \S+variable.yml/s, 'and to continue with');
+	like($cluster->ctl(qw(setup --force --secure --members 127.0.0.1)), qr/^0 Wrote \S+variable.yml/, 'PATRONICTL_CONFIG_FILE names the file to create');
+	like($cluster->ctl(qw(setup --force)), qr/^0 .*patroni_supervisor \S+variable.yml/s, 'and to continue with');
 }
 
 # --- memory, directories and names ---
@@ -164,7 +156,7 @@ like(text('plain.yml'), qr/scope: "batman".*sslmode: verify-ca.*"host all,replic
 unlike(text('plain.yml'), qr/certfile|hostssl/, 'and without HTTPS');
 is(($cluster->run_supervisor('--validate', "$base/plain.yml"))[0], 0, 'the file is valid');
 like(setup('plain', '', '--secure'), qr/^1 .*was not created with --secure/s, '--secure is not silently ignored');
-like(ctl('', '-c', "$base/plain.yml", 'renew-certificate'), qr/^1 .*does not use a CA/s, 'renewal leaves other certificates alone');
+like($cluster->ctl('-c', "$base/plain.yml", 'renew-certificate'), qr/^1 .*does not use a CA/s, 'renewal leaves other certificates alone');
 {
 	my $socket = IO::Socket::INET->new(LocalAddr => '127.0.0.1', LocalPort => $port{postgres}, Listen => 1) or die $!;
 

@@ -14,28 +14,11 @@ plan skip_all => 'network namespaces cannot be made' unless PatroniCluster::can_
 plan skip_all => 'setup gives its files to the user postgres' if ($ENV{TEST_USER} // 'postgres') ne 'postgres';
 
 my $cluster = PatroniCluster->new('attach', namespaces => 1, members => 3);
+$cluster->{option}{commands} = { timeout => 240, environment => { PGHOST => $cluster->{sockets} } };
 my ($one, $two, $three) = my @nodes = $cluster->nodes;
 my %patient = (interval_ms => 20, patience_ms => 240_000, connect_ms => 120_000);
 
 $_->{yaml} = "$_->{directory}/main.yml" for @nodes;
-
-# Exit status, output and errors in one text.
-sub ctl
-{
-	my ($node, @words) = @_;
-	local $ENV{PGHOST} = $cluster->{sockets};
-
-	return join ' ', PatroniCluster::run_command([ $cluster->in_namespace($node->{name}), 'patroni_ctl', '-c', $node->{yaml}, @words ], timeout => 240);
-}
-
-sub edit
-{
-	my ($node, $change) = @_;
-	local $_ = PatroniCluster::slurp($node->{yaml});
-
-	$change->() or die "the edit does not apply to $node->{yaml}";
-	return PatroniCluster::spew($node->{yaml}, $_);
-}
 
 sub answer { my ($node, $sql) = @_; return ($node->try_sql($sql))[1]; }
 sub state_of { my ($node) = @_; return $node->sql(q{SELECT patroni.status() ->> 'state'}); }
@@ -91,26 +74,26 @@ $cluster->wait_for('a session is open', sub { $session->pump_nb; $printed =~ /co
 
 my @setup = (qw(setup --existing --force --scope demo --members), join ',', map { $_->{host} } @nodes);
 
-like(ctl($two, @setup, '--port', $two->{port}), qr/^1 .*is a standby.*on its primary first/s, 'a standby cannot be the first');
+like($two->ctl(@setup, '--port', $two->{port}), qr/^1 .*is a standby.*on its primary first/s, 'a standby cannot be the first');
 ok(!-e $two->{yaml}, 'and gets no file');
-like(ctl($one, @setup, '--port', $one->{port}), qr{^0 .*pg_hba.conf names are now part of the configuration.*Created role patroni_admin.*Created role patroni_replicator}s,
+like($one->ctl(@setup, '--port', $one->{port}), qr{^0 .*pg_hba.conf names are now part of the configuration.*Created role patroni_admin.*Created role patroni_replicator}s,
 	'setup on the primary');
-like(ctl($one, qw(setup --existing --force)), qr/^0 (?!.*Created)/s, 'can be repeated');
-edit($one, sub { s/^(raft:.*)/$1\n  data_dir: $one->{directory}\/store/m && s/ttl: 10/ttl: 25/ && s/loop_wait: 5/loop_wait: 1/ && s/retry_timeout: 3/retry_timeout: 10/
+like($one->ctl(qw(setup --existing --force)), qr/^0 (?!.*Created)/s, 'can be repeated');
+$one->edit(sub { s/^(raft:.*)/$1\n  data_dir: $one->{directory}\/store/m && s/ttl: 10/ttl: 25/ && s/loop_wait: 5/loop_wait: 1/ && s/retry_timeout: 3/retry_timeout: 10/
 		&& s/heartbeat_timeout: 2s/heartbeat_timeout: 12s/ });
 for my $node ($two, $three)
 {
 	system('cp', glob("$one->{directory}/main.*"), $node->{directory}) == 0 or die 'could not copy';
-	edit($node, sub { s/\Q$one->{directory}\E/$node->{directory}/g && s/\*:$one->{port}/*:$node->{port}/ });
+	$node->edit(sub { s/\Q$one->{directory}\E/$node->{directory}/g && s/\*:$one->{port}/*:$node->{port}/ });
 }
 
 my $hba = PatroniCluster::slurp("$two->{data_directory}/pg_hba.conf");
 
 append_to($two, 'pg_hba.conf', "host all reports 192.0.2.0/24 trust\n");
-like(ctl($two, qw(setup --existing --force)), qr/^1 .*lacks an entry.*host all reports/s, "setup does not lock out a standby's own clients");
+like($two->ctl(qw(setup --existing --force)), qr/^1 .*lacks an entry.*host all reports/s, "setup does not lock out a standby's own clients");
 PatroniCluster::spew("$two->{data_directory}/pg_hba.conf", $hba);
-like(ctl($two, qw(setup --existing --force)), qr/^0 /, 'setup on the standby');
-like(ctl($three, qw(setup --force)), qr/^0 /, 'and on a node without data');
+like($two->ctl(qw(setup --existing --force)), qr/^0 /, 'setup on the standby');
+like($three->ctl(qw(setup --force)), qr/^0 /, 'and on a node without data');
 
 # --- the primary comes last ---
 
@@ -124,7 +107,7 @@ has_two_standbys($one, 'the cluster has three members');
 rename $extra, "$extra.gone" or die $!;
 $three->wait_for_sql('SELECT true');
 is($three->sql($rules_query), $rules, 'the new node has the rules of the files that pg_hba.conf named');
-like(ctl($one, 'show-config'), qr/^0 (?!.*hidden).*local all ann/s, 'the DCS has the rules, but not their secrets');
+like($one->ctl('show-config'), qr/^0 (?!.*hidden).*local all ann/s, 'the DCS has the rules, but not their secrets');
 $writer->wait_for_more;
 $writer->stop;
 is_deeply([ map { start_time($_) } $one, $two ], \@start_times, 'no server was restarted');
@@ -139,7 +122,7 @@ $cluster->is_soon(sub {
 	answer($two, q{SELECT count(*) FROM pg_replication_slots WHERE slot_name = 'connector'});
 }, 1, 'and a logical one is copied to the standby', every_ms => 500);
 $one->sql(q{SELECT pg_drop_replication_slot('connector')});
-like(ctl($one, qw(setup --existing --force)), qr/^0 .*member already/, 'setup on a member does nothing');
+like($one->ctl(qw(setup --existing --force)), qr/^0 .*member already/, 'setup on a member does nothing');
 
 # --- a failover, and a switchover ---
 
@@ -180,9 +163,9 @@ $writer->stop;
 $_->wait_for_sql('SELECT true') for @nodes;
 @start_times = map { start_time($_) } @nodes;
 $writer = $cluster->writer(nodes => [$one], %patient);
-like(ctl($one, qw(detach --force)), qr/^1 .*could be promoted beside this server/s, 'the primary cannot be detached first');
-like(ctl($three, qw(detach --force)), qr/^1 .*DCS server would stop with the supervisor/s, 'nor a member whose supervisor runs the DCS');
-like(ctl($two, qw(detach --force)), qr/^0 .*is a plain standby now/s, 'a standby is detached');
+like($one->ctl(qw(detach --force)), qr/^1 .*could be promoted beside this server/s, 'the primary cannot be detached first');
+like($three->ctl(qw(detach --force)), qr/^1 .*DCS server would stop with the supervisor/s, 'nor a member whose supervisor runs the DCS');
+like($two->ctl(qw(detach --force)), qr/^0 .*is a plain standby now/s, 'a standby is detached');
 is($two->wait_for_exit, 0, 'its supervisor exits');
 is($two->sql('SELECT count(*) FROM pg_replication_slots'), 0, 'and it keeps no slot for another member');
 $writer->wait_for_more;
@@ -190,10 +173,10 @@ $cluster->wait_for('the primary has let it go', sub { index($one->sql('SHOW sync
 
 # The DCS keeps its quorum without this node.
 $three->stop;
-like(ctl($one, qw(detach --force)), qr/^1 .*"$three->{host}" could be promoted.*forget/s, 'a member that is down still counts');
-$cluster->wait_for('it is forgotten', sub { ctl($one, 'forget', 'demo', $three->{host}) =~ /^0 / }, every_ms => 1000, timeout => 240);
-like(ctl($one, qw(detach --force)), qr/^0 Paused the cluster.*is a plain primary now/s, 'the primary is detached last');
-like(ctl($one, qw(detach --force)), qr/^0 .*is a plain primary now/s, 'which can be repeated');
+like($one->ctl(qw(detach --force)), qr/^1 .*"$three->{host}" could be promoted.*forget/s, 'a member that is down still counts');
+$cluster->wait_for('it is forgotten', sub { $one->ctl('forget', 'demo', $three->{host}) =~ /^0 / }, every_ms => 1000, timeout => 240);
+like($one->ctl(qw(detach --force)), qr/^0 Paused the cluster.*is a plain primary now/s, 'the primary is detached last');
+like($one->ctl(qw(detach --force)), qr/^0 .*is a plain primary now/s, 'which can be repeated');
 $cluster->stop_beside("store_$_->{name}") for $one, $two;
 $writer->wait_for_more;
 $writer->stop;

@@ -30,14 +30,13 @@ sub follow
 	return ok(!defined $text || (index($out, $text) >= 0 && $page->quotes($heading, $text)), "host $host: $written") || diag($out);
 }
 
-sub sql { my ($host, $sql) = @_; return ($hosts->try_on($host, 'cd /; runuser -u postgres -- psql -XAtq', input => $sql))[1]; }
-sub start_times { return join ' ', map { sql($_, 'SELECT pg_postmaster_start_time()') } 1, 2; }
+sub start_times { return join ' ', map { ($hosts->try_sql($_, 'SELECT pg_postmaster_start_time()'))[1] } 1, 2; }
 
 sub wait_for_standbys
 {
 	my ($host, $count) = @_;
 
-	return $hosts->wait_for("$count standbys", sub { sql($host, q{SELECT count(*) FROM pg_stat_replication WHERE sync_state = 'quorum'}) eq $count });
+	return $hosts->wait_for("$count standbys", sub { ($hosts->try_sql($host, q{SELECT count(*) FROM pg_stat_replication WHERE sync_state = 'quorum'}))[1] eq $count });
 }
 
 # --- a primary, a standby and an empty cluster, as Debian's users have them ---
@@ -69,11 +68,11 @@ follow(3, 'Attaching', 'patroni_ctl setup --force', 'Started');
 wait_for_standbys(1, 2);
 follow(1, 'Attaching', 'patroni_ctl list', 'Leader');
 follow(1, 'Attaching', 'patroni_ctl edit-config');
-$hosts->wait_for('the old slot is dropped', sub { sql(1, q{SELECT count(*) FROM pg_replication_slots WHERE slot_name = 'old'}) eq '0' });
+$hosts->wait_for('the old slot is dropped', sub { ($hosts->try_sql(1, q{SELECT count(*) FROM pg_replication_slots WHERE slot_name = 'old'}))[1] eq '0' });
 is(start_times(), $started, 'no server was restarted');
 like($hosts->on(1, "cat /etc/postgresql/$major/main/start.conf"), qr/^disabled$/m, "Debian's tools do not start the server");
-$hosts->wait_for('the new node accepts connections', sub { sql(3, 'SELECT 1') eq '1' });
-is(sql(3, 'SHOW work_mem'), '77MB', 'the new node has the included settings');
+$hosts->wait_for('the new node accepts connections', sub { ($hosts->try_sql(3, 'SELECT 1'))[1] eq '1' });
+is($hosts->sql(3, 'SHOW work_mem'), '77MB', 'the new node has the included settings');
 like(($hosts->try_on(1, 'patroni_ctl check'))[1], qr/work_mem is 77MB on 10.0.0.1, but 4MB [(]10.0.0.2[)]/, 'check reports that the old standby lacks them');
 like($hosts->on(3, 'pg_lsclusters -h 2>&1'), qr{^$major +main +5432 +online,recovery\S* +postgres +/var/lib}, 'Debian lists the clone');
 
@@ -91,13 +90,13 @@ follow($_, 'Detaching', 'patroni_ctl detach', 'is a plain standby now') for 3, 1
 follow(2, 'Detaching', 'patroni_ctl detach', 'is a plain primary now');
 follow($_, 'Detaching', 'systemctl disable') for 1 .. 3;
 is(start_times(), $started, 'no server was restarted');
-is(sql(1, 'SELECT count(*) FROM pg_replication_slots'), 0, 'the second standby keeps no slot for the first');
+is($hosts->sql(1, 'SELECT count(*) FROM pg_replication_slots'), 0, 'the second standby keeps no slot for the first');
 for my $host (1 .. 3)
 {
-	my $before = sql($host, 'SELECT pg_postmaster_start_time()');
+	my $before = $hosts->sql($host, 'SELECT pg_postmaster_start_time()');
 
 	$hosts->on($host, "systemctl reload $unit && systemctl restart $unit && pg_ctlcluster $major main status");
-	is(sql($host, "SELECT pg_postmaster_start_time() > '$before'"), 't', "Debian's unit restarts the server of host $host");
+	is($hosts->sql($host, "SELECT pg_postmaster_start_time() > '$before'"), 't', "Debian's unit restarts the server of host $host");
 }
 for my $host (2, 1, 3)
 {
@@ -105,12 +104,12 @@ for my $host (2, 1, 3)
 	$hosts->boot($host);
 	$hosts->on($host, 'systemctl start postgresql');
 }
-$hosts->wait_for('the primary accepts writes', sub { sql(2, 'CREATE TABLE IF NOT EXISTS t (); SELECT count(*) FROM t') eq '0' });
+$hosts->wait_for('the primary accepts writes', sub { ($hosts->try_sql(2, 'CREATE TABLE IF NOT EXISTS t (); SELECT count(*) FROM t'))[1] eq '0' });
 for my $host (1, 3)
 {
-	$hosts->wait_for('the standby follows', sub { sql($host, 'SELECT count(*) FROM t') eq '0' });
+	$hosts->wait_for('the standby follows', sub { ($hosts->try_sql($host, 'SELECT count(*) FROM t'))[1] eq '0' });
 }
-is(sql(2, q{SELECT patroni.status() ->> 'state'}), 'standalone', "after a reboot Debian's units run plain servers");
+is($hosts->sql(2, q{SELECT patroni.status() ->> 'state'}), 'standalone', "after a reboot Debian's units run plain servers");
 
 # --- a server that Debian has never managed ---
 
@@ -123,6 +122,6 @@ $hosts->wait_for('the cluster is initialized', sub { ($hosts->try_on(4, 'patroni
 my ($registration) = $hosts->on(4, 'patroni_ctl detach --force') =~ /^ +(runuser .*)/m;
 
 $hosts->on(4, "cd /; $registration && systemctl restart postgresql\@$major-cluster1");
-is(sql(4, 'CREATE TABLE t (); SHOW data_directory'), '/srv/a/data', 'the command that detach prints gives it to Debian');
+is($hosts->sql(4, 'CREATE TABLE t (); SHOW data_directory'), '/srv/a/data', 'the command that detach prints gives it to Debian');
 
 done_testing();

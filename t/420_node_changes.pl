@@ -13,29 +13,18 @@ use Test::More;
 plan skip_all => 'network namespaces cannot be made' unless PatroniCluster::can_cut_networks();
 plan skip_all => 'setup gives its files to the user postgres' if ($ENV{TEST_USER} // 'postgres') ne 'postgres';
 
-my $cluster = PatroniCluster->new('nodes', namespaces => 1, members => 6);
+my $cluster = PatroniCluster->new('nodes', peer => 1, commands => { timeout => 400 }, namespaces => 1, members => 6);
 $cluster->{is_from_setup} = 1;
 my ($one, $two, $three, $four, $five, $six) = $cluster->nodes;
 my @nodes = ($one, $two, $three);    # those of the cluster; commands run on the first
 
-@{$_}{qw(yaml port)} = ("$_->{directory}/main.yml", 5432) for $cluster->nodes;
+@{$_}{qw(yaml port sockets)} = ("$_->{directory}/main.yml", 5432, $_->{directory}) for $cluster->nodes;
 
 sub ctl_command { my ($node, @words) = @_; return [ $cluster->in_namespace($node->{name}), 'patroni_ctl', '-c', $node->{yaml}, @words ]; }
 
-# Exit status, output and errors in one text.
-sub ctl_on { my ($node, @words) = @_; return join ' ', PatroniCluster::run_command(ctl_command($node, @words), timeout => 400); }
-sub ctl { my (@words) = @_; return ctl_on($nodes[0], @words); }
-
-sub sql
-{
-	my ($node, $sql) = @_;
-
-	return (PatroniCluster::run_command([ PatroniCluster::as_user(), qw(psql -XAtq -h), $node->{directory}, '-c', $sql ]))[1];
-}
-
 sub leader
 {
-	return $cluster->wait_for('there is a primary', sub { (grep { sql($_, 'SELECT pg_is_in_recovery()') eq 'f' } @nodes)[0] }, every_ms => 300);
+	return $cluster->wait_for('there is a primary', sub { (grep { $_->sql_or_error('SELECT pg_is_in_recovery()') eq 'f' } @nodes)[0] }, every_ms => 300);
 }
 
 sub make_leader
@@ -44,8 +33,8 @@ sub make_leader
 
 	return if leader() == $node;
 	$cluster->wait_for("$node->{name} is a candidate",
-		sub { sql(leader(), "SELECT bool_and(is_eligible) FROM patroni.explain() WHERE member = '$node->{host}'") eq 't' }, every_ms => 500);
-	like(ctl(qw(switchover --force --candidate), $node->{host}), qr/^0 /, "a switchover to $node->{name} is accepted");
+		sub { leader()->sql_or_error("SELECT bool_and(is_eligible) FROM patroni.explain() WHERE member = '$node->{host}'") eq 't' }, every_ms => 500);
+	like($nodes[0]->ctl(qw(switchover --force --candidate), $node->{host}), qr/^0 /, "a switchover to $node->{name} is accepted");
 	return $cluster->wait_for("$node->{name} is the leader", sub { leader() == $node }, every_ms => 500);
 }
 
@@ -53,7 +42,7 @@ sub hosts { my (@some) = @_; return join ' ', sort map { $_->{host} } @some; }
 
 sub voters
 {
-	my ($json) = ctl(qw(node list --format json)) =~ /^0 (\[.*\])/s or return '';
+	my ($json) = $nodes[0]->ctl(qw(node list --format json)) =~ /^0 (\[.*\])/s or return '';
 
 	return join ' ', sort map { $_->{host} . ($_->{vote} eq 'yes' ? '' : "=$_->{vote}") } grep { $_->{vote} ne 'no' } @{ JSON::PP::decode_json($json) };
 }
@@ -116,7 +105,7 @@ sub is_healthy
 	my $count = @nodes;
 	my $said;
 
-	$cluster->wait_for($what, sub { ($said = ctl('check')) =~ /^0 .*Members: $count, problems: 0/s }, every_ms => 1000, timeout => 300, or_undef => 1);
+	$cluster->wait_for($what, sub { ($said = $nodes[0]->ctl('check')) =~ /^0 .*Members: $count, problems: 0/s }, every_ms => 1000, timeout => 300, or_undef => 1);
 	like($said, qr/^0 .*Members: $count, problems: 0/s, "check passes: $what");
 	$cluster->is_soon(\&voters, hosts(@voters), @voters . ' of them vote', every_ms => 500);
 	$writer->wait_for_more(3) if $writer;
@@ -127,7 +116,7 @@ sub is_healthy
 
 {
 	local @ENV{qw(PATRONI_POSTGRESQL_BIN_DIR PATRONI_POSTGRESQL_DATA_DIR)} = ($ENV{PG_BINDIR}, $one->{data_directory});
-	like(ctl(qw(setup --secure --force --scope demo --clients), "$cluster->{subnet}.0.0/16", '--members', hosts(@nodes)), qr/^0 /, 'setup');
+	like($nodes[0]->ctl(qw(setup --secure --force --scope demo --clients), "$cluster->{subnet}.0.0/16", '--members', hosts(@nodes)), qr/^0 /, 'setup');
 }
 my $yaml = PatroniCluster::slurp($one->{yaml});
 
@@ -144,23 +133,23 @@ for my $node (@nodes)
 {
 	system('cp', glob("$one->{directory}/main.ca.*"), $node->{directory}) == 0 or die 'could not copy' if $node != $one;
 	PatroniCluster::spew($node->{yaml}, $yaml =~ s/\Q$one->{directory}\E/$node->{directory}/gr);
-	like(ctl_on($node, qw(setup --force)), qr/^0 /, "setup on $node->{name}");
+	like($node->ctl(qw(setup --force)), qr/^0 /, "setup on $node->{name}");
 	$node->start;
 }
 is_healthy('three nodes', @nodes);
-sql(leader(), q{CREATE ROLE app LOGIN PASSWORD 'secret'; CREATE TABLE writes (id bigint PRIMARY KEY, sent_us bigint); GRANT ALL ON writes TO app});
+leader()->sql(q{CREATE ROLE app LOGIN PASSWORD 'secret'; CREATE TABLE writes (id bigint PRIMARY KEY, sent_us bigint); GRANT ALL ON writes TO app});
 $writer = do {
 	local @ENV{qw(PGPASSWORD PGSSLMODE PGSSLROOTCERT)} = ('secret', 'verify-full', "$one->{directory}/main.ca.crt");
 	$cluster->writer(user => 'app', interval_ms => 50, patience_ms => 30_000, connect_ms => 5000);
 };
 
 # Either refusal keeps the three voters, whichever node is the leader.
-like(ctl(qw(node remove --force), $_->{host}), qr/^1 .*Error: cannot remove node.*Hint: .*patroni_ctl/s, "$_->{name} cannot be removed") for @nodes;
-like(ctl(qw(node export), $four->{host}), qr/^1 .*must be added first/s, 'nothing is exported for an unknown host');
+like($nodes[0]->ctl(qw(node remove --force), $_->{host}), qr/^1 .*Error: cannot remove node.*Hint: .*patroni_ctl/s, "$_->{name} cannot be removed") for @nodes;
+like($nodes[0]->ctl(qw(node export), $four->{host}), qr/^1 .*must be added first/s, 'nothing is exported for an unknown host');
 
 # --- five nodes ---
 
-like(ctl(qw(node add), $four->{host}), qr/^0 .*without a vote.*node join.*Voters in the DCS: 3 of 4/s, "a fourth node gets no vote (run $_)") for 1, 2;
+like($nodes[0]->ctl(qw(node add), $four->{host}), qr/^0 .*without a vote.*node join.*Voters in the DCS: 3 of 4/s, "a fourth node gets no vote (run $_)") for 1, 2;
 
 my $export = export_for($four);
 my $public = "$cluster->{base}/export";
@@ -180,7 +169,7 @@ is(join(' ', map { sprintf '%s:%o', scalar getpwuid((stat)[4]), (stat)[2] & oct 
 	'postgres:600 postgres:600 root:600', 'its secrets are protected');
 is_healthy('four nodes', $one, $two, $three);
 
-like(ctl(qw(node add), $five->{host}), qr/^0 .*with a vote.*Voters in the DCS: 5 of 5/s, 'with a fifth node, all vote');
+like($nodes[0]->ctl(qw(node add), $five->{host}), qr/^0 .*with a vote.*Voters in the DCS: 5 of 5/s, 'with a fifth node, all vote');
 set_up($five);
 is_healthy('five nodes', @nodes);
 
@@ -191,7 +180,7 @@ $three->kill9;
 @nodes = grep { $_ != $three } @nodes;
 interrupt(qw(node replace --force), $three->{host}, $six->{host});
 set_up($six);
-like(ctl(qw(node replace --force), $three->{host}, $six->{host}), qr/^0 .*Removed node "$three->{host}".*5 of 5/s, 'and completes when it is run again');
+like($nodes[0]->ctl(qw(node replace --force), $three->{host}, $six->{host}), qr/^0 .*Removed node "$three->{host}".*5 of 5/s, 'and completes when it is run again');
 is_healthy('a dead node is replaced', @nodes);
 
 my $offset = $three->log_size;
@@ -206,14 +195,14 @@ is($three->postmaster_pid || 0, 0, 'and leaves no server running');
 @nodes = ($four, $five, $six, $one, $two);
 make_leader($four);
 interrupt(qw(node remove --force), $two->{host});
-like(ctl(qw(node remove --force), $two->{host}), qr/^0 .*Voters in the DCS: 3 of 4/s, 'four nodes have three voters');
+like($nodes[0]->ctl(qw(node remove --force), $two->{host}), qr/^0 .*Voters in the DCS: 3 of 4/s, 'four nodes have three voters');
 is($two->wait_for_exit, 0, 'the removed member has shut down');
 pop @nodes;
-$cluster->is_soon(sub { ctl('check') =~ /^0 .*Members: 4, problems: 0/s }, 1, 'check passes: four nodes', every_ms => 1000, timeout => 300);
+$cluster->is_soon(sub { $nodes[0]->ctl('check') =~ /^0 .*Members: 4, problems: 0/s }, 1, 'check passes: four nodes', every_ms => 1000, timeout => 300);
 
 make_leader($four);
 wait_for_voters(3);
-like(ctl(qw(node remove --force), $one->{host}), qr/^0 .*Voters in the DCS: 3 of 3/s, 'the last of the first nodes is removed');
+like($nodes[0]->ctl(qw(node remove --force), $one->{host}), qr/^0 .*Voters in the DCS: 3 of 3/s, 'the last of the first nodes is removed');
 $one->wait_for_exit;
 pop @nodes;
 is_healthy('three new nodes', @nodes);
@@ -222,9 +211,9 @@ for my $node (@nodes)
 {
 	my @others = grep { $_ != $node } @nodes;
 
-	$cluster->is_soon(sub { sql($node, q{SELECT string_agg(replace(slot_name, '_', '.'), ' ' ORDER BY slot_name::text COLLATE "C") FROM pg_replication_slots}) },
+	$cluster->is_soon(sub { $node->sql_or_error(q{SELECT string_agg(replace(slot_name, '_', '.'), ' ' ORDER BY slot_name::text COLLATE "C") FROM pg_replication_slots}) },
 		hosts(@others), "$node->{name} has no slot for a removed node", every_ms => 300);
-	$cluster->is_soon(sub { sql($node, q{SELECT string_agg(address, ' ' ORDER BY address COLLATE "C") FROM pg_hba_file_rules WHERE netmask = '255.255.255.255'}) },
+	$cluster->is_soon(sub { $node->sql_or_error(q{SELECT string_agg(address, ' ' ORDER BY address COLLATE "C") FROM pg_hba_file_rules WHERE netmask = '255.255.255.255'}) },
 		hosts(@nodes), 'and its pg_hba.conf admits the current nodes', every_ms => 300);
 }
 
@@ -236,7 +225,7 @@ is_healthy('after a restart of all nodes', @nodes);
 is(PatroniCluster::slurp($_->{yaml}) =~ s/\Q$_->{directory}\E/$one->{directory}/gr, $yaml, "$_->{name} has the unchanged file") for @nodes;
 
 $writer->stop;
-my %present = map { $_ => 1 } split /\n/, sql(leader(), 'SELECT id FROM writes');
+my %present = map { $_ => 1 } split /\n/, leader()->sql('SELECT id FROM writes');
 
 is(scalar(grep { !$present{ $_->{id} } } $writer->acks), 0, 'no acknowledged write is lost');
 

@@ -16,22 +16,15 @@ my ($one, $two) = $cluster->nodes;
 $cluster->start;
 $cluster->wait_until_synchronous;
 
-sub ctl
-{
-	my (@words) = @_;
-
-	return join ' ', PatroniCluster::run_command([ 'patroni_ctl', '-c', $one->{yaml}, @words ], timeout => 400);
-}
-
-sub is_checked { my ($what) = @_; return $cluster->is_soon(sub { ctl('list') =~ /^0 .*Health: healthy \(2 of 2/s }, 1, $what, every_ms => 500); }
+sub is_checked { my ($what) = @_; return $cluster->is_soon(sub { $one->ctl('list') =~ /^0 .*Health: healthy \(2 of 2/s }, 1, $what, every_ms => 500); }
 
 is_checked('two members');
 $two->wait_for_sql(q{SELECT count(*) = 1 FROM pg_extension WHERE extname = 'patroni_bgw'});
-like(ctl(qw(node remove --force node1)), qr/^1 .*it is the leader.*switchover/s, 'the leader is not removed');
-like(ctl(qw(node remove --force node2)), qr/^1 .*last synchronous standby.*synchronous_mode_strict=false/s, 'nor the last synchronous standby');
-like(ctl(qw(node remove --force 127.0.0.1)), qr/^1 .*several nodes/s, 'an ambiguous host is refused');
-like(ctl(qw(node add 127.0.0.3 --witness)), qr/^1 .*external DCS/s, 'and so is a witness');
-like(ctl(qw(node remove)), qr/^2 .*Missing argument 'NODE'/s, 'a missing argument is a usage error');
+like($one->ctl(qw(node remove --force node1)), qr/^1 .*it is the leader.*switchover/s, 'the leader is not removed');
+like($one->ctl(qw(node remove --force node2)), qr/^1 .*last synchronous standby.*synchronous_mode_strict=false/s, 'nor the last synchronous standby');
+like($one->ctl(qw(node remove --force 127.0.0.1)), qr/^1 .*several nodes/s, 'an ambiguous host is refused');
+like($one->ctl(qw(node add 127.0.0.3 --witness)), qr/^1 .*external DCS/s, 'and so is a witness');
+like($one->ctl(qw(node remove)), qr/^2 .*Missing argument 'NODE'/s, 'a missing argument is a usage error');
 ok(!$cluster->key('node_list'), 'refusals change nothing');
 
 # --- a third node; the test gives it a directory and ports of its own ---
@@ -54,7 +47,7 @@ like(join(' ', PatroniCluster::run_command([qw(patroni_ctl node join)], input =>
 	qr/^1 .*exists, and differs/s, 'its file is never replaced');
 $three->start;
 $one->wait_for_sql(q{SELECT state = 'streaming' FROM pg_stat_replication WHERE application_name = 'node3'});
-$cluster->wait_for('all members are up', sub { ctl('list') =~ /Health: healthy \(3 of 3/ }, every_ms => 500);
+$cluster->wait_for('all members are up', sub { $one->ctl('list') =~ /Health: healthy \(3 of 3/ }, every_ms => 500);
 like($cluster->key('members/node3'), qr/127\.0\.0\.3:$three->{port}/, 'with its own name and address');
 
 # --- the synchronous standby is removed ---

@@ -7,7 +7,7 @@ use warnings;
 use PatroniCluster;
 use Test::More;
 
-my $cluster = PatroniCluster->new('operations',
+my $cluster = PatroniCluster->new('operations', commands => { timeout => 300 },
 	dcs => { ttl => 60, loop_wait => 1, retry_timeout => 15, switchover_warmup_timeout => 120 },
 	parameters => { autovacuum => 'off', shared_buffers => '32MB' },
 	config => sub { $_[1]{restapi}{authentication} = { username => 'admin', password => 'secret' } });
@@ -29,14 +29,6 @@ VACUUM FREEZE hot, cold;
 END
 $cluster->wait_until_replayed;
 
-sub ctl
-{
-	my (@words) = @_;
-	my ($status, $out, $err) = $cluster->patroni_ctl({ timeout => 300 }, @words);
-
-	return "$out\n$err\nexit $status";
-}
-
 sub call
 {
 	my ($method, $path, $body) = @_;
@@ -50,12 +42,12 @@ sub start_times { my (@nodes) = @_; return join ' ', map { $_->sql('SELECT pg_po
 
 # --- requests that change nothing ---
 
-like(ctl('restart', $scope, 'node1', '--rolling'), qr/cannot be used with member names.*exit 2$/s, 'a rolling restart is of all members');
-like(ctl('restart', $scope, '--rolling', '--timeout', 'soon'), qr/Invalid value for '--timeout'.*exit 2$/s, 'a timeout is a time');
-like(ctl('restart', $scope, '--rolling', '--cancel'), qr/no rolling restart is in progress.*exit 1$/s, 'there is nothing to cancel');
-like(ctl('start-cluster'), qr/The cluster is not stopped.*exit 1$/s, 'a cluster that runs is not started');
+like($cluster->ctl('restart', $scope, 'node1', '--rolling'), qr/^2 .*cannot be used with member names/s, 'a rolling restart is of all members');
+like($cluster->ctl('restart', $scope, '--rolling', '--timeout', 'soon'), qr/^2 .*Invalid value for '--timeout'/s, 'a timeout is a time');
+like($cluster->ctl('restart', $scope, '--rolling', '--cancel'), qr/^1 .*no rolling restart is in progress/s, 'there is nothing to cancel');
+like($cluster->ctl('start-cluster'), qr/^1 .*The cluster is not stopped/s, 'a cluster that runs is not started');
 like(call('POST', '/rolling_restart', { pending => 'yes' }), qr/^400 .*not a Boolean/, 'REST checks the arguments');
-like(ctl('restart', $scope, '--rolling', '--pending', '--force'), qr/Success: no member has a pending restart.*exit 0$/s,
+like($cluster->ctl('restart', $scope, '--rolling', '--pending', '--force'), qr/^0 .*Success: no member has a pending restart/s,
 	'--pending restarts only members that need it');
 
 # --- a member that does not start again ---
@@ -65,8 +57,8 @@ my $auto_conf = "$one->{data_directory}/postgresql.auto.conf";
 my $good_conf = PatroniCluster::slurp($auto_conf);
 
 PatroniCluster::spew($auto_conf, "$good_conf\nwork_mem = 'plenty'\n");
-like(ctl('restart', $scope, '--rolling', '--force'),
-	qr/The rolling restart failed: could not restart "$one->{name}": PostgreSQL does not start.*exit 1$/s,
+like($cluster->ctl('restart', $scope, '--rolling', '--force'),
+	qr/^1 .*The rolling restart failed: could not restart "$one->{name}": PostgreSQL does not start/s,
 	'a member that does not start ends the rolling restart, with the reason');
 PatroniCluster::spew($auto_conf, $good_conf);
 $cluster->wait_until_streaming;
@@ -94,13 +86,13 @@ my $timeline = $leader->sql('SELECT timeline_id FROM pg_control_checkpoint()');
 my $writer = $cluster->writer(interval_ms => 20);
 my %offset = map { $_ => $_->log_size } $cluster->nodes;
 
-like(ctl('stop-cluster', '--force'), qr/Step 2 done: stop $leader->{name}\n.*Success: PostgreSQL is stopped on all members.*exit 0$/s,
+like($cluster->ctl('stop-cluster', '--force'), qr/^0 .*Step 2 done: stop $leader->{name}\n.*Success: PostgreSQL is stopped on all members/s,
 	'stop-cluster stops the primary first');
 my %control = map { $_ => (PatroniCluster::run_command([ 'pg_controldata', $_->{data_directory} ]))[1] } $cluster->nodes;
 like($control{$leader}, qr/cluster state: +shut down$/m, 'the primary is shut down cleanly');
 like($control{$_}, qr/cluster state: +shut down in recovery$/m, "so is $_->{name}") for $one, $two;
-like(ctl('stop-cluster', '--force'), qr/exit 0$/, 'the command can be repeated');
-like(ctl('restart', $scope, '--rolling', '--force'), qr/The cluster is paused.*exit 1$/s, 'a stopped cluster is not restarted');
+like($cluster->ctl('stop-cluster', '--force'), qr/^0 /, 'the command can be repeated');
+like($cluster->ctl('restart', $scope, '--rolling', '--force'), qr/^1 .*The cluster is paused/s, 'a stopped cluster is not restarted');
 
 $_->stop for $cluster->nodes;
 $_->start for $one, $two, $leader;
@@ -111,10 +103,10 @@ my $leader_conf = "$leader->{data_directory}/postgresql.auto.conf";
 
 $good_conf = PatroniCluster::slurp($leader_conf);
 PatroniCluster::spew($leader_conf, "$good_conf\nwork_mem = 'plenty'\n");
-like(ctl('start-cluster'), qr/could not start "$leader->{name}": PostgreSQL does not start.*exit 1$/s,
+like($cluster->ctl('start-cluster'), qr/^1 .*could not start "$leader->{name}": PostgreSQL does not start/s,
 	'start-cluster fails if the primary does not start, and can then be repeated');
 PatroniCluster::spew($leader_conf, $good_conf);
-like(ctl('start-cluster'), qr/Step 1 done: start $leader->{name}\n.*Step 4 done: resume\n(?:  waiting [^\n]*\n)?Success.*exit 0$/s,
+like($cluster->ctl('start-cluster'), qr/^0 .*Step 1 done: start $leader->{name}\n.*Step 4 done: resume\n(?:  waiting [^\n]*\n)?Success/s,
 	'start-cluster starts the primary first, and resumes the cluster');
 is($cluster->wait_for_leader, $leader, 'the same member is the primary');
 is($leader->sql('SELECT substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8)::int'), $timeline, 'on the same timeline');
@@ -159,8 +151,8 @@ $cluster->switch_to($two);
 is(cached_blocks($two, 'hot'), 0, 'a switchover goes on if the warm-up fails');
 
 $two->sql('ALTER ROLE rewinder CONNECTION LIMIT -1');
-like(ctl('stop-cluster', '--force'), qr/exit 0$/, 'the cluster is stopped once more');
-like(ctl('resume'), qr/Success.*another one may become the primary.*exit 0$/s, 'resume warns that it differs from start-cluster');
+like($cluster->ctl('stop-cluster', '--force'), qr/^0 /, 'the cluster is stopped once more');
+like($cluster->ctl('resume'), qr/^0 .*Success.*another one may become the primary/s, 'resume warns that it differs from start-cluster');
 is($cluster->settle->sql('SELECT pg_is_in_recovery()'), 'f', 'and starts the cluster');
 
 done_testing();

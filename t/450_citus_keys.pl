@@ -47,8 +47,7 @@ is($cluster->group(0)->key('config'), '{"ttl":100}', 'and nothing was changed');
 
 my $offset = $coordinator->log_size;
 $coordinator->{config}{citus}{group} = 3;
-$coordinator->write_config;
-$coordinator->reload;
+$coordinator->reconfigure;
 ok($coordinator->wait_for_log(qr/citus\.group, scope and namespace cannot be changed/, $offset), 'a reload does not change the group');
 
 $cluster->stop_etcd;

@@ -54,8 +54,7 @@ $worker->wait_until_published;
 $citus->is_soon(sub { $coordinator->sql('SELECT leader, timeline, standbys FROM patroni.citus_group WHERE group_id = 1') }, 'node4|2|{node3}', 'the view follows');
 
 $first->{config}{tags} = { nofailover => JSON::PP::true };
-$first->write_config;
-$first->reload;
+$first->reconfigure;
 $citus->wait_for('the tag is published', sub { $worker->key_json('members/node3')->{tags}{nofailover} });
 like(($coordinator->try_sql(q{SELECT patroni.citus_switchover(1, 'node3')}))[2], qr/ERROR/, 'a refusal by the group is an error');
 

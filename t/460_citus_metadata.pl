@@ -48,8 +48,7 @@ sub reconfigure
 	for my $node (@nodes)
 	{
 		$change->($node->{config}, $node);
-		$node->write_config;
-		$node->reload;
+		$node->reconfigure;
 	}
 	return;
 }

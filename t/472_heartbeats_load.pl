@@ -10,7 +10,7 @@ use warnings;
 
 use List::Util qw(max);
 use PatroniCluster;
-use SetupCluster qw(setup_cluster ctl_on etcd_pids etcd_leader);
+use SetupCluster qw(setup_cluster etcd_pids etcd_leader);
 use SlowNetwork;
 use Test::More;
 
@@ -18,18 +18,9 @@ plan skip_all => 'network namespaces cannot be made' unless PatroniCluster::can_
 plan skip_all => 'setup gives its files to the user postgres' if ($ENV{TEST_USER} // 'postgres') ne 'postgres';
 
 my $is_long = $ENV{PATRONI_TEST_LONG};
-my $cluster = setup_cluster('load', disk_mb => $is_long ? 2048 : 0);
+my $cluster = setup_cluster('load', peer => 1, disk_mb => $is_long ? 2048 : 0);
 my @nodes = $cluster->nodes;
 my ($primary, @standbys, @cgroups);
-
-# As postgres, whom the server authenticates by the user of the process.
-sub sql
-{
-	my ($node, $sql) = @_;
-	my ($status, $out) = PatroniCluster::run_command([ PatroniCluster::as_user(), qw(psql -XAtq -h), $node->{directory}, '-c', $sql ], timeout => 120);
-
-	return $status == 0 ? $out : '';
-}
 
 # The key "voters", as the member's own etcd has it.
 sub voters
@@ -53,7 +44,7 @@ sub settle
 		return if $key->{state} ne 'active' || @{ $key->{voters} } != 3 || $key->{timeout_ms} != $timeout_ms;
 		($primary) = grep { $_->{host} eq $key->{voters}[0]{name} } @nodes;
 		@standbys = grep { $_ != $primary } @nodes;
-		return sql($primary, q{SELECT count(*) FROM pg_stat_replication WHERE sync_state = 'quorum'}) eq '2';
+		return $primary->sql_or_error(q{SELECT count(*) FROM pg_stat_replication WHERE sync_state = 'quorum'}) eq '2';
 	}, every_ms => 300, timeout => 240);
 }
 
@@ -74,7 +65,7 @@ sub election
 	my @pids = etcd_pids($node->{supervisor_pid});
 
 	kill 'STOP', @pids;
-	$cluster->wait_for('another member of etcd leads', sub { ctl_on($primary, 'store') =~ /\| leader/ });
+	$cluster->wait_for('another member of etcd leads', sub { $primary->ctl('store') =~ /\| leader/ });
 
 	my $offset = $node->log_size;
 
@@ -122,7 +113,7 @@ sub disks
 		my ($status, undef, $err) = PatroniCluster::run_command([ PatroniCluster::as_user(), qw(pgbench -i -q -s 20 -h), $primary->{directory}, 'postgres' ], timeout => 600);
 
 		is($status, 0, 'pgbench -i succeeds') or diag($err);
-		sql($_, 'CHECKPOINT') for @nodes;
+		$_->sql_or_error('CHECKPOINT') for @nodes;
 		cmp_ok(time - $begin, '>=', 20, 'and its 300 MB took as long as the limit requires');
 		limit_disk($_, 0) for @nodes;
 	}
@@ -165,7 +156,7 @@ sub backends
 	# They sleep first, or pgbench would get no CPU time to start the last ones.  A loop that takes snapshots would
 	# keep commits from getting ProcArrayLock.
 	pgbench(q{DO 'BEGIN PERFORM pg_sleep(5); LOOP END LOOP; END'}, [$primary], qw(-c 300));
-	$cluster->wait_for('300 backends have begun', sub { sql($primary, q{SELECT count(*) FROM pg_stat_activity WHERE query ^@ 'DO'}) eq '300' },
+	$cluster->wait_for('300 backends have begun', sub { $primary->sql_or_error(q{SELECT count(*) FROM pg_stat_activity WHERE query ^@ 'DO'}) eq '300' },
 		every_ms => 1000);
 	sleep 125;
 	cmp_ok(load_average(), '>=', 200, 'the load average reached 200');
@@ -180,13 +171,13 @@ sub backends
 sub handshakes
 {
 	my $sessions = q{SELECT sum(sessions) FROM pg_stat_database};
-	my $before = sql($primary, $sessions);
+	my $before = $primary->sql_or_error($sessions);
 
 	pgbench('SELECT', \@nodes, qw(-C -c 20 -j 20));
 	$cluster->run_beside("wrk-$_->{name}", [ qw(wrk -t 2 -c 50 -d 600 -H), 'Connection: close', "https://$_->{host}:8008/liveness" ]) for @nodes;
 	sleep 60;
 	$cluster->stop_beside($_) for map { ("pgbench-$_->{name}", "wrk-$_->{name}") } @nodes;
-	cmp_ok(sql($primary, $sessions) - $before, '>=', 200, 'the clients have connected');
+	cmp_ok($primary->sql_or_error($sessions) - $before, '>=', 200, 'the clients have connected');
 	return;
 }
 
@@ -207,7 +198,7 @@ sub latency
 my %cases = (election => \&election, outage => \&outage, disks => \&disks, load => \&load, latency => \&latency,
 	backends => \&backends, handshakes => \&handshakes);
 
-sub timeline { return sql($primary, 'SELECT substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8)'); }
+sub timeline { return $primary->sql_or_error('SELECT substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8)'); }
 
 # Two clients write during the case, and until the cluster has recovered from it.
 sub run_case
@@ -243,10 +234,10 @@ is(PatroniCluster::slurp("/proc/$_/timerslack_ns"), "1000000\n", 'etcd runs with
 
 my $timeout_ms = $is_long ? 2000 : 25_000;
 
-$cluster->wait_for('the timeouts are raised', sub { ctl_on($primary, qw(edit-config --force -s ttl=60 -s retry_timeout=10 -s heartbeat_timeout=25s)) =~ /^0 / })
+$cluster->wait_for('the timeouts are raised', sub { $primary->ctl(qw(edit-config --force -s ttl=60 -s retry_timeout=10 -s heartbeat_timeout=25s)) =~ /^0 / })
   unless $is_long;
 settle($timeout_ms);
-sql($primary, q{CREATE ROLE app LOGIN PASSWORD 'secret'; CREATE TABLE writes (id bigint PRIMARY KEY, sent_us bigint); GRANT ALL ON writes TO app});
+$primary->sql(q{CREATE ROLE app LOGIN PASSWORD 'secret'; CREATE TABLE writes (id bigint PRIMARY KEY, sent_us bigint); GRANT ALL ON writes TO app});
 run_case($_, $timeout_ms) for !$is_long ? 'election' : split ' ', $ENV{CASES} // 'election outage disks load backends handshakes latency';
 
 done_testing();

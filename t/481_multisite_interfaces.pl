@@ -52,30 +52,13 @@ sub follow_scp
 	return $hosts->on($host, "cp /root/copy/* $directory");
 }
 
-# Exit status, output and errors in one text.
-sub run_on { my ($host, $command) = @_; return join ' ', $hosts->try_on($host, $command); }
-
-sub sql
-{
-	my ($host, $statement) = @_;
-
-	return join ' ', $hosts->try_on($host, 'cd /; runuser -u postgres -- psql -XAtq -v ON_ERROR_STOP=1', input => $statement);
-}
-
 sub rest
 {
 	my ($host, $path, $body) = @_;
 	my ($password) = $hosts->on($host, "cat $yaml") =~ /^restapi:.*?password: "?'?(\w+)/ms;
 
-	return run_on($host, "curl -sS --noproxy '*' --cacert /etc/patroni_bgw/main.ca.crt -w ' %{http_code}' -u admin:$password "
+	return $hosts->run_on($host, "curl -sS --noproxy '*' --cacert /etc/patroni_bgw/main.ca.crt -w ' %{http_code}' -u admin:$password "
 		  . (defined $body ? "-d '$body' " : '') . "https://10.0.0.$host:8008$path");
-}
-
-sub soon
-{
-	my ($what, $pattern, $get) = @_;
-
-	return ok($hosts->wait_for($what, sub { my ($seen) = @_; (${$seen} = $get->()) =~ $pattern }), $what);
 }
 
 # A site with one node has no standby, which is then the only reason against "healthy" in either site.
@@ -85,8 +68,8 @@ sub settle
 
 	for my $host ($north, $south)
 	{
-		soon("$what, as host $host sees it", qr/^0 $primary\|no_candidate\s*$/, sub {
-			sql($host, q{SELECT (SELECT name FROM patroni.site WHERE role = 'primary'), string_agg(code, ' ') FROM patroni.health_reason WHERE severity <> 'note'});
+		$hosts->soon("$what, as host $host sees it", qr/^0 $primary\|no_candidate\s*$/, sub {
+			$hosts->run_sql($host, q{SELECT (SELECT name FROM patroni.site WHERE role = 'primary'), string_agg(code, ' ') FROM patroni.health_reason WHERE severity <> 'note'});
 		});
 	}
 	return;
@@ -104,22 +87,22 @@ sub reconfigure
 
 $hosts->boot($_) for $north, $south, $third;
 $hosts->on($north, 'patroni_ctl setup --secure --scope demo --members 10.0.0.1 --clients 10.0.0.100/32 --force');
-soon('the first cluster accepts writes', qr/^0 /, sub { sql($north, 'SELECT patroni.status(); CREATE TABLE IF NOT EXISTS marks (mark text)') });
+$hosts->soon('the first cluster accepts writes', qr/^0 /, sub { $hosts->run_sql($north, 'SELECT patroni.status(); CREATE TABLE IF NOT EXISTS marks (mark text)') });
 
 # No lease shall end because the machine is busy.  The second site must inherit these values.
 $hosts->on($north, 'patroni_ctl edit-config --force --set ttl=40 --set loop_wait=1 --set retry_timeout=15 --set primary_start_timeout=77');
-soon('the longer ttl is in effect', qr/^0 t/, sub { sql($north, 'SELECT remaining_ms > 20000 FROM patroni.lease') });
-my $started = sql($north, 'SELECT pg_postmaster_start_time()');
+$hosts->soon('the longer ttl is in effect', qr/^0 t/, sub { $hosts->run_sql($north, 'SELECT remaining_ms > 20000 FROM patroni.lease') });
+my $started = $hosts->run_sql($north, 'SELECT pg_postmaster_start_time()');
 
 $heading = 'Setting up';
 my $setup = fetch('patroni_ctl setup --site');
 
-like(run_on($north, $setup =~ s/,10\.0\.0\.3//r), qr/^1 .*a third place/s, 'a witness in two places is refused');
-like(run_on($north, $setup =~ s/--members \S+/--members 10.0.0.2,10.0.0.4/r), qr/^1 .*two nodes cannot keep a quorum/s, 'so is a site of two nodes');
-like(run_on($north, $setup =~ s/south/..\/south/r), qr/^1 .*cannot be the name of a site/s, 'and a path as a name');
-is(run_on($north, 'ls -d /etc/patroni_bgw/sites*') =~ /^0 / ? 'files' : 'none', 'none', 'which leaves no files');
+like($hosts->run_on($north, $setup =~ s/,10\.0\.0\.3//r), qr/^1 .*a third place/s, 'a witness in two places is refused');
+like($hosts->run_on($north, $setup =~ s/--members \S+/--members 10.0.0.2,10.0.0.4/r), qr/^1 .*two nodes cannot keep a quorum/s, 'so is a site of two nodes');
+like($hosts->run_on($north, $setup =~ s/south/..\/south/r), qr/^1 .*cannot be the name of a site/s, 'and a path as a name');
+is($hosts->run_on($north, 'ls -d /etc/patroni_bgw/sites*') =~ /^0 / ? 'files' : 'none', 'none', 'which leaves no files');
 follow($north, 'patroni_ctl setup --site', 'Wrote the files for both sites and the witness');
-like(run_on($north, $setup), qr/^1 .*already exists/s, 'the files are not replaced');
+like($hosts->run_on($north, $setup), qr/^1 .*already exists/s, 'the files are not replaced');
 is($hosts->on($north, 'find /etc/patroni_bgw/sites -perm /077'), '', 'and only root can read them');
 
 for my $host ($north, $south, $third)
@@ -127,16 +110,16 @@ for my $host ($north, $south, $third)
 	follow_scp($host, 'witness.yml');
 	follow($host, 'ssh 10.0.3.1', 'Started.');
 }
-soon('the witness is up', qr/^0 .*leader/s, sub { run_on($north, fetch('patroni_ctl -c')) });
+$hosts->soon('the witness is up', qr/^0 .*leader/s, sub { $hosts->run_on($north, fetch('patroni_ctl -c')) });
 follow_scp($north, 'north');
 follow($north, 'patroni_ctl reload', 'Reload request received');
-soon('a site alone is not healthy', qr/site_missing/, sub { sql($north, 'TABLE patroni.health_reason') });
+$hosts->soon('a site alone is not healthy', qr/site_missing/, sub { $hosts->run_sql($north, 'TABLE patroni.health_reason') });
 follow_scp($south, 'south');
 follow($south, 'ssh 10.0.2.1', 'Started.');
 $hosts->on($north, fetch('rm'));
 settle('north', 'the second site follows');
-is(sql($north, 'SELECT pg_postmaster_start_time()'), $started, 'the first site was not restarted');
-is(sql($_, q{SELECT count(*) FROM pg_hba_file_rules WHERE address IN ('10.0.0.100', '10.0.20.0')}) =~ s/\s+$//r, '0 2', "host $_ admits the clients of both sites")
+is($hosts->run_sql($north, 'SELECT pg_postmaster_start_time()'), $started, 'the first site was not restarted');
+is($hosts->run_sql($_, q{SELECT count(*) FROM pg_hba_file_rules WHERE address IN ('10.0.0.100', '10.0.20.0')}) =~ s/\s+$//r, '0 2', "host $_ admits the clients of both sites")
   for $north, $south;
 like($hosts->on($south, 'patroni_ctl show-config'), qr/primary_start_timeout: 77/, 'the second site has its dynamic configuration');
 
@@ -144,72 +127,72 @@ like($hosts->on($south, 'patroni_ctl show-config'), qr/primary_start_timeout: 77
 
 my $list = fetch('patroni_ctl list');
 
-soon('list shows both sites', qr/Standby Leader.*\| north \| primary \| accepts writes \| 10\.0\.0\.1 .*\| south \| standby \| streaming .*\| automatic \|/s,
-	sub { run_on($south, $list) });
-soon('so does SQL', qr/^0 north\|t\|primary\|accepts writes\|\nsouth\|f\|standby\|streaming\|t\s*$/,
-	sub { sql($north, 'SELECT name, is_local, role, state, can_take_over FROM patroni.site') });
-soon('and GET /multisite', qr/"name": "south", "status": "Standby", "primary_site": "north".* 200/, sub { rest($south, '/multisite') });
-soon('and the metrics', qr/_witness_reachable\S+ 1\n.*_switches\S+ 0\n.*_primary_site\S+ 1\n.*_can_take_over\S+ 1\n.*_lag_bytes\S+ \d+\n/s, sub { rest($north, '/metrics') });
+$hosts->soon('list shows both sites', qr/Standby Leader.*\| north \| primary \| accepts writes \| 10\.0\.0\.1 .*\| south \| standby \| streaming .*\| automatic \|/s,
+	sub { $hosts->run_on($south, $list) });
+$hosts->soon('so does SQL', qr/^0 north\|t\|primary\|accepts writes\|\nsouth\|f\|standby\|streaming\|t\s*$/,
+	sub { $hosts->run_sql($north, 'SELECT name, is_local, role, state, can_take_over FROM patroni.site') });
+$hosts->soon('and GET /multisite', qr/"name": "south", "status": "Standby", "primary_site": "north".* 200/, sub { rest($south, '/multisite') });
+$hosts->soon('and the metrics', qr/_witness_reachable\S+ 1\n.*_switches\S+ 0\n.*_primary_site\S+ 1\n.*_can_take_over\S+ 1\n.*_lag_bytes\S+ \d+\n/s, sub { rest($north, '/metrics') });
 
 $heading = 'Monitoring';
 my $check = fetch('patroni_ctl check');
 
-soon('check finds only that a site of one node has no standby', qr/no standby can take over.*problems: 1\b/s, sub { run_on($south, $check) });
+$hosts->soon('check finds only that a site of one node has no standby', qr/no standby can take over.*problems: 1\b/s, sub { $hosts->run_on($south, $check) });
 $heading = 'Modes';
 reconfigure($south, sub { s/mode: automatic/mode: manual/ });
-soon('check compares the sites', qr/multisite\.mode is "automatic" in site "north", but "manual" in site "south"/, sub { run_on($north, $check) });
+$hosts->soon('check compares the sites', qr/multisite\.mode is "automatic" in site "north", but "manual" in site "south"/, sub { $hosts->run_on($north, $check) });
 reconfigure($north, sub { s/mode: automatic/mode: manual/ });
 
 $hosts->on($third, 'systemctl stop patroni_store@witness');
-soon('a missing server of the witness is a reason', qr/witness DCS server 10\.0\.0\.3:2391 does not vote/, sub { sql($north, 'TABLE patroni.health_reason') });
+$hosts->soon('a missing server of the witness is a reason', qr/witness DCS server 10\.0\.0\.3:2391 does not vote/, sub { $hosts->run_sql($north, 'TABLE patroni.health_reason') });
 $hosts->on($third, 'systemctl start patroni_store@witness');
 settle('north', 'the witness is complete again');
 
 # --- refusals ---
 
-like(run_on($north, 'patroni_ctl site-switchover --force --target-site north'), qr/^1 .*already the primary site/s, 'a switchover to the primary site');
-like(run_on($north, 'patroni_ctl demote-cluster --force --host 10.0.0.2'), qr/^1 .*site-switchover/s, 'demote-cluster names the command to use');
-like(run_on($north, 'patroni_ctl edit-config --force --set standby_cluster.host=10.0.0.2'), qr/^1 .*the witness DCS decides/s, 'standby_cluster is refused');
-like(run_on($north, 'patroni_ctl site-leave --force'), qr/^1 .*must first be removed/s, 'so is site-leave');
-like(run_on($south, 'patroni_ctl promote-cluster --force'), qr/^1 .*still renews the site lease/s, 'promote-cluster goes through the witness');
-like(sql($south, q{SELECT patroni.site_switchover('east')}), qr/^3 .*knows no site "east"/s, 'SQL reports a refusal');
+like($hosts->run_on($north, 'patroni_ctl site-switchover --force --target-site north'), qr/^1 .*already the primary site/s, 'a switchover to the primary site');
+like($hosts->run_on($north, 'patroni_ctl demote-cluster --force --host 10.0.0.2'), qr/^1 .*site-switchover/s, 'demote-cluster names the command to use');
+like($hosts->run_on($north, 'patroni_ctl edit-config --force --set standby_cluster.host=10.0.0.2'), qr/^1 .*the witness DCS decides/s, 'standby_cluster is refused');
+like($hosts->run_on($north, 'patroni_ctl site-leave --force'), qr/^1 .*must first be removed/s, 'so is site-leave');
+like($hosts->run_on($south, 'patroni_ctl promote-cluster --force'), qr/^1 .*still renews the site lease/s, 'promote-cluster goes through the witness');
+like($hosts->run_sql($south, q{SELECT patroni.site_switchover('east')}), qr/^3 .*knows no site "east"/s, 'SQL reports a refusal');
 like(rest($north, '/site_switchover', '{"target_site": "east"}'), qr/knows no site "east" 503/, 'and so does REST');
 like(rest($north, '/site_switchover', '{"scheduled_at": "2040-01-01T00:00:00Z"}'), qr/ 400 $/, 'which ignores no key');
 
 # --- site switchovers ---
 
 $heading = 'Site switchover';
-like(sql($north, q{INSERT INTO marks VALUES ('before')}), qr/^0 /, 'a write before the switchovers');
+like($hosts->run_sql($north, q{INSERT INTO marks VALUES ('before')}), qr/^0 /, 'a write before the switchovers');
 my $switchover = fetch('patroni_ctl site-switchover');
 
-like(join(' ', $hosts->try_on($north, $switchover, input => "y\n")), qr/^0 .*Site "south" is now the primary site/s, $switchover);
+like($hosts->run_on($north, $switchover, input => "y\n"), qr/^0 .*Site "south" is now the primary site/s, $switchover);
 settle('south', 'the sites have changed their roles');
 like(rest($south, '/site_switchover', '{"target_site": "north"}'), qr/Site "north" is now the primary site.* 200/, 'a switchover by REST');
 settle('north', 'the sites have changed back');
-like(sql($south, 'SELECT patroni.site_switchover()'), qr/^0 Site "south" is now the primary site/, 'and by SQL');
+like($hosts->run_sql($south, 'SELECT patroni.site_switchover()'), qr/^0 Site "south" is now the primary site/, 'and by SQL');
 settle('south', 'the sites have changed again');
-soon('the changes are counted', qr/patroni_multisite_switches\S+ 3\n/, sub { rest($north, '/metrics') });
-soon('nothing was lost', qr/^0 before\s*$/, sub { sql($south, q{INSERT INTO marks VALUES ('after'); SELECT max(mark) FROM marks}) });
+$hosts->soon('the changes are counted', qr/patroni_multisite_switches\S+ 3\n/, sub { rest($north, '/metrics') });
+$hosts->soon('nothing was lost', qr/^0 before\s*$/, sub { $hosts->run_sql($south, q{INSERT INTO marks VALUES ('after'); SELECT max(mark) FROM marks}) });
 
 # t/482_multisite_failover.pl has one that succeeds.
 $heading = 'Site failover by hand';
-like(join(' ', $hosts->try_on($north, fetch('patroni_ctl site-failover'), input => "y\n")), qr/^1 .*still renews the site lease/s,
+like($hosts->run_on($north, fetch('patroni_ctl site-failover'), input => "y\n"), qr/^1 .*still renews the site lease/s,
 	'a site failover fails while the primary site is alive');
 
 # --- returning to one site ---
 
 $heading = 'Returning to one site';
 reconfigure($_, sub { s/mode: manual/mode: observe/ }) for $north, $south;
-soon('the primary site is no longer fenced', qr/^0 .*without the site lease/s, sub { sql($south, 'SELECT reason FROM patroni.site WHERE is_local') });
+$hosts->soon('the primary site is no longer fenced', qr/^0 .*without the site lease/s, sub { $hosts->run_sql($south, 'SELECT reason FROM patroni.site WHERE is_local') });
 $hosts->power_off($north);
 reconfigure($south, sub { s/^multisite:\n(?: .*\n)*//m });
-soon('site-leave', qr/^0 .*is not one of two sites any more/s, sub { join ' ', $hosts->try_on($south, fetch('patroni_ctl site-leave'), input => "y\n") });
+$hosts->soon('site-leave', qr/^0 .*is not one of two sites any more/s, sub { join ' ', $hosts->try_on($south, fetch('patroni_ctl site-leave'), input => "y\n") });
 $hosts->on($south, 'systemctl stop patroni_store@witness');
-soon('the cluster works without the witness', qr/^0 0\s*$/, sub { sql($south, q{INSERT INTO marks VALUES ('alone'); SELECT count(*) FROM patroni.site}) });
+$hosts->soon('the cluster works without the witness', qr/^0 0\s*$/, sub { $hosts->run_sql($south, q{INSERT INTO marks VALUES ('alone'); SELECT count(*) FROM patroni.site}) });
 
 $heading = 'Other configurations';
 $hosts->on($south, "cat $yaml - > /root/by-hand.yml", input => "\n" . fetch('multisite:'));
-like(run_on($south, 'patroni_supervisor --validate /root/by-hand.yml'), qr/^0 /, 'the section for another DCS is valid');
+like($hosts->run_on($south, 'patroni_supervisor --validate /root/by-hand.yml'), qr/^0 /, 'the section for another DCS is valid');
 # t/483_multisite_repair.pl runs these two.
 $page->fetch('Rebuilding the standby site', 'patroni_ctl site-rebuild');
 $page->fetch('Moving the witness', 'patroni_ctl site-move-witness');

@@ -15,7 +15,7 @@ sub site
 {
 	my ($name, @dcs) = @_;
 
-	return PatroniCluster->new($name, members => 1, dcs => {@dcs}, config => sub {
+	return PatroniCluster->new($name, commands => { timeout => 180 }, members => 1, dcs => {@dcs}, config => sub {
 		my ($node, $config) = @_;
 
 		$witness //= { %{ $config->{etcd3} } };
@@ -37,8 +37,6 @@ sub witness_key
 
 	return scalar $north->key_json($key);
 }
-
-sub ctl { my ($site, @words) = @_; return join ' ', $site->patroni_ctl(@words); }
 
 sub fail_over
 {
@@ -85,8 +83,8 @@ $old->stop;
 $new->start;
 wait_for_south('south knows its lag', sub { $_[0]{reason} =~ /bytes behind/ });
 
-like(ctl($south, 'list'), qr/\| south \| standby .*\| no +\|.*could not take over: .* \d+ bytes behind/s, 'list says that a takeover would be refused');
-like(ctl($south, qw(site-failover --force)), qr/^1 .*bytes behind.*add --accept-data-loss/s, '--force does not accept the loss');
+like($south->ctl('list'), qr/\| south \| standby .*\| no +\|.*could not take over: .* \d+ bytes behind/s, 'list says that a takeover would be refused');
+like($south->ctl(qw(site-failover --force)), qr/^1 .*bytes behind.*add --accept-data-loss/s, '--force does not accept the loss');
 like(fail_over({}), qr/^503 .*bytes behind/, 'nor does REST');
 like(fail_over({ accept_data_loss => 'yes' }), qr/^400 /, 'which needs a boolean');
 like(fail_over({ accept_data_loss => \1 }), qr/^200 Site "south" is now the primary site/, 'the loss can be accepted');
@@ -97,7 +95,7 @@ $south->is_soon(sub { join ' ', map { @{$_}{qw(from to)}, $_->{behind} > 1024 * 
 # In a pause the primary has no deadline, so the expiry of the lease proves nothing.
 $south->edit_config({ pause => \1 });
 $south->wait_for('the witness knows of the pause', sub { witness_key('sites')->{is_paused} });
-like(ctl($north, qw(site-failover --force --accept-data-loss)), qr/^1 .*is paused.*add --other-site-is-off/s, 'a paused site needs the stronger words');
+like($north->ctl(qw(site-failover --force --accept-data-loss)), qr/^1 .*is paused.*add --other-site-is-off/s, 'a paused site needs the stronger words');
 $new->kill9;
 
 # The former primary site returns, and is told in SQL that the other one is off.
@@ -114,7 +112,7 @@ sub remove
 {
 	my ($site) = @_;
 
-	return ctl($site, { input => "$site->{scope}\nYes I am aware\nnode1\n" }, 'remove', $site->{scope});
+	return $site->ctl({ input => "$site->{scope}\nYes I am aware\nnode1\n" }, 'remove', $site->{scope});
 }
 
 like(remove($south), qr/^0 .*keeps the site lease until site "north" is removed/s, 'the removal of one site keeps the lease');

@@ -13,7 +13,7 @@ my ($witness, $n_witnesses);
 
 sub start_witness
 {
-	$witness = PatroniCluster->new('witness' . ++$n_witnesses, members => 0);
+	$witness = PatroniCluster->new('witness', commands => { timeout => 400 } . ++$n_witnesses, members => 0);
 	$witness->start_etcd;
 	return;
 }
@@ -30,7 +30,7 @@ sub site
 {
 	my ($name) = @_;
 
-	return PatroniCluster->new($name, members => 2, dcs => { ttl => $is_long ? 10 : 30, loop_wait => 1, retry_timeout => $is_long ? 4 : 10 },
+	return PatroniCluster->new($name, commands => { timeout => 400 }, members => 2, dcs => { ttl => $is_long ? 10 : 30, loop_wait => 1, retry_timeout => $is_long ? 4 : 10 },
 		parameters => { max_slot_wal_keep_size => '8MB', wal_keep_size => '16MB' },
 		config => sub {
 			my ($node, $config) = @_;
@@ -44,7 +44,6 @@ sub site
 start_witness();
 my ($north, $south) = map { site($_) } qw(north south);
 
-sub ctl { my ($site, @words) = @_; return join ' ', $site->patroni_ctl({ timeout => 400 }, @words); }
 sub reasons { my ($node) = @_; return ($node->try_sql('SELECT reason FROM patroni.site WHERE is_local'))[1]; }
 
 sub reconfigure
@@ -78,7 +77,7 @@ sub all_follow
 	{
 		$node->{cluster}->wait_for("$what: $node->{name} of $node->{cluster}{name} is healthy and has a new write", sub {
 			($node->try_sql("SELECT verdict FROM patroni.health, marks WHERE mark = '$what'"))[1] eq 'healthy';
-		}, every_ms => 200, or_undef => 1) or die "$what: $node->{name} is not healthy or lacks the write\n" . ctl($node->{cluster}, 'list');
+		}, every_ms => 200, or_undef => 1) or die "$what: $node->{name} is not healthy or lacks the write\n" . $node->{cluster}->ctl('list');
 	}
 	return is(join('', sort map { $_->sql('SELECT count(*) FROM pg_stat_wal_receiver') } map { $_->nodes } $north, $south), '0111', "$what: all members stream");
 }
@@ -108,14 +107,14 @@ sub move_witness
 
 	start_witness();
 	PatroniCluster::spew($file, PatroniCluster::yaml({ %{ $primary->{config} }, multisite => section($north) }));
-	like(ctl($south, qw(site-move-witness --force), $file), qr/^1 .*in the primary site/s, 'the standby site cannot move the witness');
+	like($south->ctl(qw(site-move-witness --force), $file), qr/^1 .*in the primary site/s, 'the standby site cannot move the witness');
 
 	my $run = IPC::Run::start([ qw(patroni_ctl -c), $primary->{yaml}, qw(site-move-witness --force), $file ], \undef, '>&', \$output, IPC::Run::timeout(180));
 
 	$run->pump until $output =~ /Now set the new witness/;
 	$run->kill_kill;
 	use_witness($south->nodes, $standby, $primary);
-	like(ctl($north, qw(site-move-witness --force), $file), qr/^0 .*Success: both sites use the new witness/s, 'an interrupted move is continued');
+	like($north->ctl(qw(site-move-witness --force), $file), qr/^0 .*Success: both sites use the new witness/s, 'an interrupted move is continued');
 	$old->stop_etcd;
 	all_follow($north, 'witness moved');
 	is($writer->stop->{errors}, 0, 'no write has failed');
@@ -128,15 +127,15 @@ sub rebuild
 	write_wal($north, 32);
 	power_on($south);
 	$south->wait_for('the standby site lacks WAL', sub { grep { $_->log_text(0) =~ /run patroni_ctl site-rebuild/ } $south->nodes }, every_ms => 200);
-	like(ctl($north, qw(site-rebuild --force)), qr/^1 .*not a standby site/s, 'the primary site is not rebuilt');
+	like($north->ctl(qw(site-rebuild --force)), qr/^1 .*not a standby site/s, 'the primary site is not rebuilt');
 
 	my $offset = $north->leader->log_size;
 
 	$north->leader->sql($_) for 'ALTER SYSTEM SET log_replication_commands = on', 'SELECT pg_reload_conf()';
-	like(ctl($south, qw(site-rebuild --force)), qr/^0 .*Success: all members of this site receive WAL/s, 'site-rebuild');
+	like($south->ctl(qw(site-rebuild --force)), qr/^0 .*Success: all members of this site receive WAL/s, 'site-rebuild');
 	is(scalar(() = $north->leader->log_text($offset) =~ /replication command: BASE_BACKUP.*TARGET 'client'/g), 1, 'makes one copy across the link');
 	all_follow($north, 'site rebuilt');
-	like(ctl($south, qw(site-rebuild --force)), qr/^0 Nothing to do/, 'and does nothing the second time');
+	like($south->ctl(qw(site-rebuild --force)), qr/^0 Nothing to do/, 'and does nothing the second time');
 	return;
 }
 
@@ -145,7 +144,7 @@ sub fail_over
 	my ($site, $awaited, @options) = @_;
 
 	$site->wait_for("$site->{name} reports $awaited", sub { grep { reasons($_) =~ $awaited } $site->nodes }, every_ms => 200);
-	return like(ctl($site, qw(site-failover --force), @options), qr/^0 .*is now the primary site/s, "site-failover @options in $site->{name}");
+	return like($site->ctl(qw(site-failover --force), @options), qr/^0 .*is now the primary site/s, "site-failover @options in $site->{name}");
 }
 
 sub lose_witness
@@ -163,13 +162,13 @@ sub lose_site
 	$north->wait_for('the lag is published', sub { $north->leader->sql('SELECT max(lag) > 2e6 FROM patroni.site') eq 't' });
 	power_off($north);
 	power_on($south);
-	$south->wait_for('south knows that north is down', sub { ctl($south, 'list') =~ /"north" has not reported/ }, every_ms => 1000);
-	like(ctl($south, qw(site-rebuild --force)), qr/^1 .*not known to accept writes/s, 'the last copy is not rebuilt');
+	$south->wait_for('south knows that north is down', sub { $south->ctl('list') =~ /"north" has not reported/ }, every_ms => 1000);
+	like($south->ctl(qw(site-rebuild --force)), qr/^1 .*not known to accept writes/s, 'the last copy is not rebuilt');
 	fail_over($south, qr/bytes behind/, '--accept-data-loss');
 	reconfigure(sub { $_[0]{postgresql}{use_pg_rewind} = JSON::PP::false }, $north->nodes);
 	power_on($north);
 	$_->wait_for_log(qr/"source-diverged"/, 0) for $north->nodes;
-	like(ctl($north, qw(site-rebuild --force)), qr/^0 .*Success/s, 'a site without a leader is rebuilt');
+	like($north->ctl(qw(site-rebuild --force)), qr/^0 .*Success/s, 'a site without a leader is rebuilt');
 	like(join('', map { $_->log_text(0) } $north->nodes), qr/saved diverged WAL/, 'and saves what only it had');
 	reconfigure(sub { delete $_[0]{postgresql}{use_pg_rewind} }, $north->nodes);
 	return all_follow($south, 'site lost');
@@ -191,9 +190,9 @@ sub diverge
 		'the divergence is reported');
 	fail_over($south, qr/primary site/, '--other-site-is-off');
 	$north->wait_for('north is a standby site', sub { !$north->key_json('site')->{is_primary} });
-	like(ctl($north, qw(site-rebuild --force)), qr/^0 .*Success/s, 'the other site is rebuilt');
+	like($north->ctl(qw(site-rebuild --force)), qr/^0 .*Success/s, 'the other site is rebuilt');
 	all_follow($south, 'sites diverged');
-	like(ctl($south, qw(site-switchover --force)), qr/^0 /, 'site-switchover');
+	like($south->ctl(qw(site-switchover --force)), qr/^0 /, 'site-switchover');
 	return all_follow($north, 'failback');
 }
 
@@ -204,7 +203,7 @@ sub leave_and_return
 	$north->wait_for('north is not fenced', sub { $north->key_json('site')->{is_unfenced} });
 	power_off($south);
 	reconfigure(sub { delete $_[0]{multisite} }, $north->nodes);
-	like(ctl($north, qw(site-leave --force)), qr/^0 /, 'site-leave');
+	like($north->ctl(qw(site-leave --force)), qr/^0 /, 'site-leave');
 	write_mark($north, 'alone');
 	$south = site('east');
 	lose_witness();

@@ -40,8 +40,7 @@ sub set_hba
 	my (@lines) = @_;
 
 	$old->{config}{postgresql}{pg_hba} = \@lines;
-	$old->write_config;
-	return $old->reload;
+	return $old->reconfigure;
 }
 
 # Commit a row in each of three segments, which is more than the lag limit, and wait until they are archived.

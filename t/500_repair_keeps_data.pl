@@ -35,8 +35,7 @@ $two->start;
 $cluster->wait_until_published;
 my $table = $one->sql(q{SELECT pg_relation_filepath('t')});
 
-sub ctl { my ($node, @words) = @_; return join ' ', $cluster->patroni_ctl({ config => $node->{yaml} }, @words); }
-sub reinit { return ctl($one, 'reinit', $cluster->{scope}, $two->{name}, '--force', '--wait'); }
+sub reinit { return $one->ctl('reinit', $cluster->{scope}, $two->{name}, '--force', '--wait'); }
 
 sub recycle_wal
 {
@@ -61,7 +60,7 @@ my $page = PatroniCluster::slurp("$one->{data_directory}/$table");
 PatroniCluster::spew("$one->{data_directory}/$table", $page =~ s/intact/broken/r);
 my $offset = $two->log_size;
 $two->start;
-$cluster->wait_for('the member waits for a command', sub { ctl($one, 'list') =~ /the clone was refused/ }, every_ms => 500);
+$cluster->wait_for('the member waits for a command', sub { $one->ctl('list') =~ /the clone was refused/ }, every_ms => 500);
 like($two->log_text($offset), qr/nothing was removed, because the source has damaged/, 'the log names the damaged source');
 $two->wait_for_sql(q{SELECT v = 'intact' FROM t});
 is(scalar(work_directories()), 0, 'the standby runs on its old data, and the failed copy is gone');
@@ -105,8 +104,8 @@ is($two->sql('TABLE t'), 'intact', 'a member whose diverged WAL was recycled is 
 like(PatroniCluster::slurp("$kept/$table"), qr/only here/, 'and its old data is kept, with the tablespace');
 is(join(' ', map { readlink } glob("$two->{data_directory}/pg_tblspc/*"), "$two->{data_directory}/pg_wal", "$kept/pg_wal"),
 	"$space_two $wal $wal.diverged-data", 'the two directories share no link target');
-like(ctl($one, 'check'), qr/^1 .*diverged data is kept in \Q$kept\E\n/s, 'check lists it');
-like(ctl($two, 'discard', '--force'), qr/^0 .*Removed \Q$kept\E\n/s, 'discard removes it');
+like($one->ctl('check'), qr/^1 .*diverged data is kept in \Q$kept\E\n/s, 'check lists it');
+like($two->ctl('discard', '--force'), qr/^0 .*Removed \Q$kept\E\n/s, 'discard removes it');
 is(join(q{ }, work_directories(), grep { -e } $kept, "$wal.diverged-data", "$space_two.diverged-data"), q{}, 'completely');
 
 # --- a rewind role without a privilege, and a lost prepared transaction ---

@@ -45,8 +45,7 @@ for my $node (@standbys)
 }
 
 delete $tagged->{config}{tags}{norepair};
-$tagged->write_config;
-$tagged->reload;
+$tagged->reconfigure;
 like(join("\n", $cluster->patroni_ctl('reinit', $cluster->{scope}, $paused->{name}, '--force', '--wait')),
 	qr/Reinitialize is completed on: node3/, 'reinit succeeds');
 $cluster->wait_until_streaming(nodes => [ $paused, $tagged ]);
@@ -59,13 +58,11 @@ my ($ahead, $behind) = ($delayed, $paused);
 for my $node ($ahead, $behind)
 {
 	$node->{config}{postgresql}{recovery_conf} = { recovery_min_apply_delay => '1h' };
-	$node->write_config;
-	$node->reload;
+	$node->reconfigure;
 	$node->wait_for_sql("SELECT current_setting('recovery_min_apply_delay') = '1h'");
 }
 delete $tagged->{config}{tags}{nofailover};
-$tagged->write_config;
-$tagged->reload;
+$tagged->reconfigure;
 $cluster->patroni_ctl('reinit', $cluster->{scope}, $ahead->{name}, '--force', '--wait');
 $cluster->wait_until_streaming;
 $cluster->wait_until_failover_ready;

@@ -15,8 +15,6 @@ my $scope = $cluster->{scope};
 my $etc = PatroniCluster::make_directory("$node->{directory}/etc");
 my $login = $ENV{USER} = getpwuid((stat $etc)[4]);
 
-sub ctl { return ($cluster->patroni_ctl(@_))[1]; }
-
 # The store runs as in another container: the supervisor sees another raft.data_dir.
 $store->{voters} = [1];
 $node->{config} = { %{ $node->{config} }, $store->section($node) };
@@ -34,7 +32,7 @@ sub query
 {
 	my ($sql, $environment, @options) = @_;
 
-	return (split /\n/, ctl({ environment => $environment // {} }, 'query', '-c', $sql, @options))[-1] // '';
+	return (split /\n/, ($cluster->patroni_ctl({ environment => $environment // {} }, 'query', '-c', $sql, @options))[1])[-1] // '';
 }
 
 sub start_and_wait
@@ -43,7 +41,7 @@ sub start_and_wait
 
 	$node->start;
 	$node->wait_for_log(qr/initialized a new cluster/, $offset);
-	return $cluster->wait_for('the member is listed', sub { ctl('list') =~ /Leader +\| running.*Health: degraded/s });
+	return $cluster->wait_for('the member is listed', sub { ($cluster->patroni_ctl('list'))[1] =~ /Leader +\| running.*Health: degraded/s });
 }
 
 $store->start;
@@ -55,13 +53,13 @@ is(query("SELECT count(*) FROM pg_hba_file_rules WHERE address = '192.0.2.9'"), 
 
 for my $command (qw(list topology))
 {
-	my @lines = split /\n/, ctl($command);
+	my @lines = split /\n/, ($cluster->patroni_ctl($command))[1];
 
 	is(scalar @lines, 5, "$command: a heading, one member and a border");
 	like($lines[-1], qr/^\+ Health: degraded \(1 of 1 members up\) [-+]+$/, "$command: the border has the verdict");
 	is(length $lines[-1], length $lines[0], "$command: and the width of the table");
 }
-like(ctl('version', $scope), qr/\Apatroni_ctl version \S+\npatroni_bgw \S+: node1\nnode1: Patroni [^\n]+\s*\z/,
+like(($cluster->patroni_ctl('version', $scope))[1], qr/\Apatroni_ctl version \S+\npatroni_bgw \S+: node1\nnode1: Patroni [^\n]+\s*\z/,
 	'version: the members begin at the third line');
 
 # --- query ---
@@ -82,10 +80,10 @@ like(query($who, { PGPASSWORD => 'own' }, '-d', 'app'), qr/too many connections/
 
 # --- explain without a server ---
 
-my $columns = (split /\n/, ctl('explain', '-f', 'tsv'))[0];
+my $columns = (split /\n/, ($cluster->patroni_ctl('explain', '-f', 'tsv'))[1])[0];
 
 is(($cluster->patroni_ctl('stop-cluster', '--force'))[0], 0, 'PostgreSQL is stopped');
-like(ctl('explain', '-f', 'tsv'), qr/\A\Q$columns\E\nnode1\t(yes|no)\t(for|against)\t\S/, 'explain gets the same columns from the supervisor');
+like(($cluster->patroni_ctl('explain', '-f', 'tsv'))[1], qr/\A\Q$columns\E\nnode1\t(yes|no)\t(for|against)\t\S/, 'explain gets the same columns from the supervisor');
 
 # --- remove ---
 

@@ -34,15 +34,8 @@ my %psql = map { $_ => "PGPASSWORD=secret psql -XAtq -v ON_ERROR_STOP=1 'host=10
   keys %port;
 my $superuser = 'cd /; runuser -u postgres -- psql -XAtq -v ON_ERROR_STOP=1';
 
-sub soon
-{
-	my ($what, $pattern, @arguments) = @_;
-
-	return ok($hosts->wait_for($what, sub { my ($seen) = @_; (${$seen} = join ' ', $hosts->try_on(@arguments)) =~ $pattern }), $what);
-}
-
-sub settle { my ($when) = @_; return soon("check finds no problem $when", qr/^0 .*Members: 3, problems: 0/s, 1, 'patroni_ctl check || { sleep 2; false; }'); }
-sub is_healthy { my ($host, $when) = @_; return soon("the cluster is healthy $when", qr/Health: healthy \(3 of 3/, $host, 'sleep 1; patroni_ctl list'); }
+sub settle { my ($when) = @_; return $hosts->soon("check finds no problem $when", qr/^0 .*Members: 3, problems: 0/s, 1, 'patroni_ctl check || { sleep 2; false; }'); }
+sub is_healthy { my ($host, $when) = @_; return $hosts->soon("the cluster is healthy $when", qr/Health: healthy \(3 of 3/, $host, 'sleep 1; patroni_ctl list'); }
 sub leader { return $hosts->wait_for('there is a leader', sub { $hosts->on(1, 'patroni_ctl list -f tsv') =~ /\.(\d)\tLeader\trunning/ && $1 }); }
 sub step { my ($host, @starts) = @_; return $hosts->on($host, join ' && ', map { $page->fetch('Upgrading patroni_bgw', $_) } @starts); }
 sub passwords { my ($host) = @_; return $hosts->on($host, join ' && ', map { "patroni_ctl show-password $_" } qw(superuser replication restapi dcs)); }
@@ -51,7 +44,7 @@ sub slot_is_safe
 {
 	my ($when) = @_;
 
-	soon("node $_ has the slot $when", qr/^0 t/, $_, $superuser, input => q{SELECT is_safe FROM patroni.slot WHERE name = 'feed'}) for @nodes;
+	$hosts->soon("node $_ has the slot $when", qr/^0 t/, $_, $superuser, input => q{SELECT is_safe FROM patroni.slot WHERE name = 'feed'}) for @nodes;
 	return;
 }
 
@@ -77,7 +70,7 @@ sub change_release
 		is_healthy($host, "with the $name supervisor on node $host");
 		is(passwords($host), $before, "node $host has the rotated passwords");
 	}
-	like(join(' ', $hosts->try_on(1, 'patroni_ctl restore --latest --force')), qr/^1 .*does not run patroni_bgw .*--rolling/s, 'a restore is refused, and names the next step')
+	like($hosts->run_on(1, 'patroni_ctl restore --latest --force'), qr/^1 .*does not run patroni_bgw .*--rolling/s, 'a restore is refused, and names the next step')
 	  if $name eq 'new';
 	like($hosts->on(1, $page->fetch('Upgrading patroni_bgw', 'patroni_ctl restart') . ' --force'), qr/Success/, 'the servers are restarted');
 	if ($extension_sql) { $hosts->on(leader(), $superuser, input => $extension_sql); }
@@ -85,7 +78,7 @@ sub change_release
 	for my $host (@nodes)
 	{
 		$hosts->on($host, $page->fetch('Restarting the DCS', 'systemctl restart'));
-		soon("the $name DCS server of node $host votes", qr/^0 (?:.*\| (?:leader|voter) ){3}/s, $host, 'sleep 1; patroni_ctl store');
+		$hosts->soon("the $name DCS server of node $host votes", qr/^0 (?:.*\| (?:leader|voter) ){3}/s, $host, 'sleep 1; patroni_ctl store');
 	}
 	slot_is_safe("with the $name release") if $keeps_slots;
 	return settle("with the $name release");
@@ -109,7 +102,7 @@ for my $host (2, 3)
 	$hosts->on($host, 'patroni_ctl setup --force');
 }
 $hosts->copy(1, '/etc/patroni_bgw/main.ca.crt', $proxy, '/root');
-soon('the cluster is initialized', qr/^ttl:/m, 1, 'sleep 1; patroni_ctl show-config');
+$hosts->soon('the cluster is initialized', qr/^ttl:/m, 1, 'sleep 1; patroni_ctl show-config');
 
 # time limits for a busy machine, and no scheduled backup during the test
 $hosts->on(1, join ' -s ', 'patroni_ctl edit-config --force', qw(ttl=60 retry_timeout=20 heartbeat_timeout=25s),
@@ -120,7 +113,7 @@ $hosts->on($proxy, 'systemctl start pgbouncer haproxy');
 $hosts->on($proxy, 'sh', input => $hosts->on(1, "patroni_ctl proxy add $_")) for "pgbouncer 10.0.0.$proxy --databases app", "haproxy 10.0.0.$proxy";
 for my $host (@nodes)
 {
-	soon("node $host has the proxies", qr/^0/, $host, 'grep -q haproxy /var/lib/postgresql/*/demo.patroni-config');
+	$hosts->soon("node $host has the proxies", qr/^0/, $host, 'grep -q haproxy /var/lib/postgresql/*/demo.patroni-config');
 	$hosts->on($host, 'patroni_ctl renew-certificate');
 }
 
@@ -146,7 +139,7 @@ my @backups = $hosts->on(1, 'patroni_ctl backup list') =~ /\b(\d{8}-\d{6}F\S*)/g
 
 like($hosts->on(1, 'head -q -c 8 /var/lib/pgbackrest/backup/*/backup.info'), qr/^Salted__/, 'the repository is encrypted') unless $is_1_3;
 $hosts->on($proxy, "(until [ -e stop ]; do echo 'INSERT INTO t VALUES (1) RETURNING i;'; sleep 0.2; done | $psql{pgbouncer}; echo exit \$?) > written 2>&1 &");
-soon('a client writes through PgBouncer', qr/^0 1/, $proxy, 'cat written');
+$hosts->soon('a client writes through PgBouncer', qr/^0 1/, $proxy, 'cat written');
 
 # --- the upgrade, and the rollback ---
 
@@ -162,9 +155,9 @@ if ($ENV{BACK})
 
 like($hosts->on(1, 'patroni_ctl check'), qr/rotate-password key/, "the configured password opens PgBouncer's") if $is_1_3;
 $hosts->on(1, 'patroni_ctl rotate-password replication --force');
-soon('after a rotation it does not, and the members still control PgBouncer', qr/^0 (?!.*rotate-password key).*problems: 0/s, 1, 'sleep 1; patroni_ctl check');
+$hosts->soon('after a rotation it does not, and the members still control PgBouncer', qr/^0 (?!.*rotate-password key).*problems: 0/s, 1, 'sleep 1; patroni_ctl check');
 isnt(passwords(2), $passwords, 'a password is rotated again');
-soon('the client ends', qr/exit/, $proxy, 'touch stop; cat written');
+$hosts->soon('the client ends', qr/exit/, $proxy, 'touch stop; cat written');
 is($hosts->on($proxy, 'grep -vx 1 written'), 'exit 0', 'it has seen no error');
 
 my $rows = $hosts->on($proxy, 'grep -cx 1 written');
@@ -172,7 +165,7 @@ my $rows = $hosts->on($proxy, 'grep -cx 1 written');
 is($hosts->on($proxy, $psql{$_}, input => 'SELECT count(*), pg_is_in_recovery() FROM t'), "$rows|f", "$_ leads to a primary with all rows") for sort keys %psql;
 if ($keeps_slots)
 {
-	soon('the consumer has received each of them', qr/^0 $rows\b/, $proxy, q{grep '^table public.t: INSERT' changes | sort -u | wc -l});
+	$hosts->soon('the consumer has received each of them', qr/^0 $rows\b/, $proxy, q{grep '^table public.t: INSERT' changes | sort -u | wc -l});
 	$hosts->on($proxy, 'kill $(cat consumer.pid)');
 }
 $hosts->on(leader(), $superuser, input => q{SELECT pg_create_restore_point('upgraded')});
@@ -183,6 +176,6 @@ my $listed = $hosts->on(1, 'patroni_ctl backup list');
 
 like($listed, qr/\Q$_\E /, "the backup $_ of the old release is listed") for @backups;
 like($hosts->on(1, "patroni_ctl restore --force --name upgraded --backup $backups[-1]"), qr/Success/, 'one is restored, with the WAL of both releases');
-soon('it has all rows', qr/^0 $rows\b/, $proxy, $psql{pgbouncer}, input => 'SELECT count(*) FROM t');
+$hosts->soon('it has all rows', qr/^0 $rows\b/, $proxy, $psql{pgbouncer}, input => 'SELECT count(*) FROM t');
 
 done_testing();

@@ -4,7 +4,7 @@
 use strict;
 use warnings;
 
-use Backups qw(archive_segment ctl wait_for_backups);
+use Backups qw(archive_segment wait_for_backups);
 use PatroniCluster;
 use Restores qw(backed_up_cluster);
 use StoreTests;
@@ -61,7 +61,7 @@ sub change_release
 	replace($_, $release) for $cluster->standbys_of($former);
 	my ($candidate) = @{ $cluster->wait_until_synchronous };
 
-	like(ctl($former, qw(switchover --force --candidate), $candidate->{name}), qr/^0 /, "the primary hands over to a member of $version");
+	like($former->ctl(qw(switchover --force --candidate), $candidate->{name}), qr/^0 /, "the primary hands over to a member of $version");
 	$cluster->wait_for_leader(is => $candidate);
 	$cluster->settle;
 	replace($former, $release);
@@ -69,7 +69,7 @@ sub change_release
 	$cluster->is_soon(sub { join ' ', map { $cluster->key_json("members/$_->{name}")->{product_version} } $cluster->nodes }, "$version $version $version",
 		"all members run $version");
 	is($cluster->lost_writes, 0, '... no write is lost');
-	like(ctl($candidate, qw(backup now)), qr/^0 /, '... it takes a backup');
+	like($candidate->ctl(qw(backup now)), qr/^0 /, '... it takes a backup');
 	is(wait_for_backups($cluster, ++$n_backups)->{backups}[0]{label}, $first_backup, '... and still lists the first');
 	return $cluster->is_soon(sub { $candidate->rest('/overview')->{json}{health}{verdict} }, 'healthy', '... and the cluster is healthy');
 }
@@ -83,7 +83,7 @@ my $leader = $cluster->settle;
 
 $leader->sql($_) for "SELECT pg_create_restore_point('upgraded')", 'DROP TABLE writes';
 archive_segment($leader);
-like(ctl($leader, qw(restore --force --name upgraded --backup), $first_backup), qr/^0 .*Success/s, "the backup of $old_release is restored");
+like($leader->ctl(qw(restore --force --name upgraded --backup), $first_backup), qr/^0 .*Success/s, "the backup of $old_release is restored");
 $cluster->settle;
 is($cluster->lost_writes, 0, '... with every acknowledged write');
 

@@ -26,18 +26,18 @@ my $directory = tempdir(CLEANUP => 1);
 chmod 0755, $directory;
 PatroniCluster::spew("$directory/ctl.yml", "ctl: {layout: '3.0'}\n");
 
-sub ctl
+sub try_release
 {
 	my ($release, @words) = @_;
 
 	return PatroniCluster::run_command([ programs_of($release) . '/patroni_ctl', '-c', "$directory/ctl.yml", @words ], input => '');
 }
 
-sub exit_code { my ($release, $line) = @_; return (ctl($release, split ' ', $line))[0]; }
+sub exit_code { my ($release, $line) = @_; return (try_release($release, split ' ', $line))[0]; }
 
 for my $command (sort keys %forms)
 {
-	my %takes_value = (ctl('old', $command, '--help'))[1] =~ /^  (?:-\w, )?--([a-z-]+)( \S|)/mg;
+	my %takes_value = (try_release('old', $command, '--help'))[1] =~ /^  (?:-\w, )?--([a-z-]+)( \S|)/mg;
 	my @options = map { $takes_value{$_} ? "--$_ " . ($value{$_} // 30) : "--$_" } grep { $_ ne 'help' } sort keys %takes_value;
 	my @lines;
 
@@ -52,7 +52,7 @@ for my $command (sort keys %forms)
 	is(join("\n", grep { exit_code('new', "$command $_") != $old{$_} } sort keys %old), '', keys(%old) . " command lines of $command are treated as before");
 }
 
-my $help = (ctl(qw(new copy restore --help)))[1];
+my $help = (try_release(qw(new copy restore --help)))[1];
 
 like($help, qr/^  -t, --table .*^Examples:\n  patroni_ctl copy restore/ms, 'a subcommand has its own help');
 unlike($help, qr/--time|--stanza/, 'without the options that it refuses or ignores');

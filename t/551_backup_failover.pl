@@ -6,7 +6,7 @@
 use strict;
 use warnings;
 
-use Backups qw(ctl labels_in reasons_of small_wal wait_for_backups);
+use Backups qw(labels_in reasons_of small_wal wait_for_backups);
 use File::Path qw(remove_tree);
 use PatroniCluster;
 use POSIX qw(mkfifo);
@@ -52,14 +52,14 @@ archive_segment($one);
 $one->sql('CHECKPOINT');
 my $file = "$one->{data_directory}/" . $one->sql("SELECT pg_relation_filepath('t')");
 move($file, "$file.away");
-like(ctl($one, qw(backup verify)), qr/^0 /, 'a backup is verified after CREATE TABLESPACE, and with a prepared DROP TABLE');
+like($one->ctl(qw(backup verify)), qr/^0 /, 'a backup is verified after CREATE TABLESPACE, and with a prepared DROP TABLE');
 ok(!-e $file, '... without writing to that tablespace');
 move("$file.away", $file);
 $one->sql($_) for q{COMMIT PREPARED 'it''s open'}, 'DROP TABLE t', 'DROP TABLESPACE later';
 
 $one->sql("CREATE TABLESPACE space LOCATION '" . PatroniCluster::make_directory("$cluster->{base}/space") . "'");
 $one->sql('CREATE TABLE t TABLESPACE space AS SELECT generate_series(1, 1000) AS id');
-like(ctl($one, qw(backup now)), qr/^0 /, 'a second one has a tablespace');
+like($one->ctl(qw(backup now)), qr/^0 /, 'a second one has a tablespace');
 $cluster->create_writes_table;
 my $writer = $cluster->writer(interval_ms => 100);
 
@@ -78,7 +78,7 @@ $cluster->wait_until_failover_ready;
 # A backup cannot end while the archiver is stopped.  Opening a FIFO blocks, like a dead NFS server.
 my $info = "$repository/archive/$stanza/archive.info";
 kill 'STOP', $one->sql("SELECT pid FROM pg_stat_activity WHERE backend_type = 'archiver'");
-like(ctl($two, qw(backup now --no-wait)), qr/^0 /, 'a backup is requested');
+like($two->ctl(qw(backup now --no-wait)), qr/^0 /, 'a backup is requested');
 $one->wait_for_sql("SELECT count(*) > 0 FROM pg_stat_activity WHERE application_name = 'pgBackRest [backup]'");
 $cluster->is_soon(sub { $two->rest('/overview')->{json}{backup}{running}{member} }, 'node1', 'a standby shows it in progress');
 move($info, "$info.away");
@@ -94,7 +94,7 @@ close $fifo;
 
 my $state = wait_for_backups($cluster, 3);
 is($state->{notes}{ $state->{backups}[-1]{label} }{member}, $primary->{name}, 'the new primary takes the interrupted backup');
-like(ctl($standby, qw(backup verify)), qr/^0 /, '... which can be restored');
+like($standby->ctl(qw(backup verify)), qr/^0 /, '... which can be restored');
 is(scalar labels_in($repository, $stanza), 3, '... and nobody takes it again');
 $cluster->is_soon(sub { reasons_of($standby) }, '', 'the verdict has no complaint about backups');
 like($standby->rest('/metrics')->{content}, qr/^patroni_backup_last_timestamp_seconds\S+ $state->{backups}[-1]{finished_at}$/m, 'the metrics have its time');
@@ -106,13 +106,13 @@ if ($ENV{PATRONI_TEST_LONG})
 	my $lost = archive_segment($primary);
 	archive_segment($primary);
 	unlink glob "$repository/archive/$stanza/*/*/$lost-*";
-	like(ctl($standby, qw(backup verify)), qr/^1 .*WAL is missing or damaged/s, 'verify finds a gap in the archive');
+	like($standby->ctl(qw(backup verify)), qr/^1 .*WAL is missing or damaged/s, 'verify finds a gap in the archive');
 	$cluster->is_soon(sub { reasons_of($primary) }, 'backup_unusable', '... and the verdict reports it');
-	like(ctl($standby, qw(backup now)), qr/^0 .*backup \S+F is complete/s, 'the next backup is a full one');
+	like($standby->ctl(qw(backup now)), qr/^0 .*backup \S+F is complete/s, 'the next backup is a full one');
 	$cluster->is_soon(sub { reasons_of($primary) }, '', '... which ends the complaint');
 
 	my $start = time;
-	ctl($standby, qw(edit-config --force --set backup.interval=20));
+	$standby->ctl(qw(edit-config --force --set backup.interval=20));
 	wait_for_backups($cluster, 5);
 	$cluster->wait_for('a scheduled backup is in progress', sub { $cluster->key_json('backup')->{running} });
 	$cluster->switch_to($standby);
@@ -124,32 +124,32 @@ if ($ENV{PATRONI_TEST_LONG})
 
 	move($repository, "$repository.away");
 	PatroniCluster::make_directory($repository);
-	like(ctl($standby, qw(backup now)), qr/^1 .*could not take the backup/s, 'a backup fails if the mount is missing');
+	like($standby->ctl(qw(backup now)), qr/^1 .*could not take the backup/s, 'a backup fails if the mount is missing');
 	$cluster->wait_for('the backup is overdue', sub { reasons_of($standby) =~ /backup_failed backup_overdue/ }, every_ms => 500);
 	$standby->stop;
 	remove_tree(map { "$standby->{directory}/$_" } qw(data wal space));
 	$standby->start;
 	$cluster->wait_until_streaming;
 	like($standby->log_text, qr/not cloning from the backup repository: .*no stanza/, 'a clone falls back on the primary');
-	like(ctl($standby, 'check'), qr/"$standby->{name}" cannot use the backup repository/, 'check names the member');
+	like($standby->ctl('check'), qr/"$standby->{name}" cannot use the backup repository/, 'check names the member');
 	ok(rmdir $repository, 'nothing is written to the mount point');
 	move("$repository.away", $repository);
-	ctl($standby, qw(edit-config --force --set backup.interval=0));
+	$standby->ctl(qw(edit-config --force --set backup.interval=0));
 	$cluster->is_soon(sub { reasons_of($standby) }, '', 'backups resume automatically');
 
-	ctl($standby, qw(pause --wait));
-	like(ctl($standby, qw(backup enable --force)), qr/^1 .*paused/s, 'enable is refused in a pause');
+	$standby->ctl(qw(pause --wait));
+	like($standby->ctl(qw(backup enable --force)), qr/^1 .*paused/s, 'enable is refused in a pause');
 	$primary->sql("CREATE TABLE broken (id int); INSERT INTO broken VALUES (1); UPDATE pg_class SET relfrozenxid = (txid_current() + 1)::text::xid WHERE relname = 'broken'");
-	like(ctl($standby, qw(backup now)), qr/^0 /, 'backups are taken in a pause');
+	like($standby->ctl(qw(backup now)), qr/^0 /, 'backups are taken in a pause');
 	$primary->sql('CREATE EXTENSION IF NOT EXISTS patroni_bgw');
 	like(($primary->try_sql('SELECT patroni.backup_verify()', timeout => 300))[2], qr/pg_amcheck reports errors/, 'verify finds a damaged table');
 	PatroniCluster::spew($_, 'x' x -s) for glob "$repository/backup/$stanza/latest/bundle/*";
-	like(ctl($standby, qw(backup verify --directory), $cluster->{base}), qr/^1 .*failed verification: pgBackRest failed/s, '... and a damaged file');
+	like($standby->ctl(qw(backup verify --directory), $cluster->{base}), qr/^1 .*failed verification: pgBackRest failed/s, '... and a damaged file');
 
 	my @labels = labels_in($repository, $stanza);
 	my $other = PatroniCluster->new('backups', members => 1, dcs => { LONG_LEASE, backup => { repository => $repository } });
 	$other->start;
-	like(ctl($other->nodes, qw(backup now)), qr/^1 .*belongs to another cluster/s, 'a new cluster of the same name cannot use the stanza');
+	like($other->nodes->ctl(qw(backup now)), qr/^1 .*belongs to another cluster/s, 'a new cluster of the same name cannot use the stanza');
 	is_deeply([ labels_in($repository, $stanza) ], \@labels, '... whose backups remain');
 }
 done_testing();

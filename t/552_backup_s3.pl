@@ -5,7 +5,7 @@
 use strict;
 use warnings;
 
-use Backups qw(ctl small_wal);
+use Backups qw(small_wal);
 use ManualPage;
 use PatroniCluster;
 use S3Server;
@@ -27,7 +27,7 @@ sub enable
 	local @ENV{qw(AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY)} = ($id, $secret);
 
 	$words[-1] =~ s/endpoint=[^&]+/$s3->parameters/e or die "the page's URL has no endpoint\n";
-	return ctl($one, @words, '--force');
+	return $one->ctl(@words, '--force');
 }
 
 sub conf_of { my ($node) = @_; return "$node->{directory}/pgbackrest-test-s3-$node->{port}/pgbackrest.conf"; }
@@ -58,7 +58,7 @@ $cluster->is_soon(sub {
 }, 2, 'both members may archive');
 $cluster->is_soon(sub { -e "$two->{directory}/patroni.backup" }, 1, '... and both record the repository');
 
-like(ctl($one, qw(edit-config --force --set backup.options.repo1-s3-kms-key-id=alias/backups)), qr/^0 /, 'a KMS key is accepted');
+like($one->ctl(qw(edit-config --force --set backup.options.repo1-s3-kms-key-id=alias/backups)), qr/^0 /, 'a KMS key is accepted');
 $cluster->is_soon(sub { ($s3->request("/demo/backup/$cluster->{scope}/patroni_bgw.owner", '-I') =~ /server-side-encryption: (\S+)/i)[0] }, 'aws:kms',
 	'... and is used for the record of the owner');
 
@@ -68,7 +68,7 @@ if ($ENV{PATRONI_TEST_LONG})
 	like(enable(%secrets{'second'}), qr/^0 (?!.*rolling restart).*Success: backup \S+I/s, 'the key is replaced without a restart');
 	$two->start;
 	$cluster->is_soon(sub { (PatroniCluster::slurp(conf_of($two)) =~ /key-secret=(.*)/)[0] }, $secrets{second}, '... also on a member that was down');
-	like(ctl($two, qw(backup verify)), qr/^0 /, 'the backup is verified');
+	like($two->ctl(qw(backup verify)), qr/^0 /, 'the backup is verified');
 }
 unlike(join('', (map { $cluster->key($_) } qw(config backup)), PatroniCluster::slurp("$one->{directory}/patroni.backup"),
 		map { $_->log_text . $_->rest('/overview')->{content} } $one, $two), qr/\+Secret/, 'no secret is in the DCS, the copy, a log or the REST API');

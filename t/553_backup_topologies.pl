@@ -5,7 +5,7 @@
 use strict;
 use warnings;
 
-use Backups qw(ctl labels_in reasons_of small_wal wait_for_backups);
+use Backups qw(labels_in reasons_of small_wal wait_for_backups);
 use CitusCluster;
 use PatroniCluster;
 use Test::More;
@@ -16,7 +16,7 @@ my $cluster = PatroniCluster->new('unshared', members => 2, dcs => { LONG_LEASE 
 my ($one, $two) = $cluster->nodes;
 my $repository = PatroniCluster::make_directory("$cluster->{base}/repository");
 
-sub enable { my ($node, @words) = @_; return ctl($node, qw(backup enable --force --repository), $repository, @words); }
+sub enable { my ($node, @words) = @_; return $node->ctl(qw(backup enable --force --repository), $repository, @words); }
 
 sub test_sites
 {
@@ -33,13 +33,13 @@ sub test_sites
 	$new->wait_for_sql("SELECT status = 'streaming' FROM pg_stat_wal_receiver");
 	like(enable($old), qr/^0 .*Success: backup/s, 'the primary site takes a backup');
 	like(enable($new), qr/^0 .*once it is promoted/s, 'the standby site is only configured');
-	like(ctl($new, qw(backup now)), qr/^1 .*standby cluster takes no backups/s, '... refuses to take one');
+	like($new->ctl(qw(backup now)), qr/^1 .*standby cluster takes no backups/s, '... refuses to take one');
 	is(reasons_of($new), '', '... and misses none');
-	my ($label) = ctl($old, qw(backup now)) =~ /Success: backup (\S+)/;
-	like(ctl($new, qw(backup list)), qr/^0 .*\| \Q$label\E .*The primary site or cluster takes/s, '... and lists the latest of the primary site');
-	like(ctl($new, qw(copy create --time), '2001-01-01 00:00+00'), qr/^1 .*If each site has its own repository/s, 'a copy that fails there mentions the other site');
+	my ($label) = $old->ctl(qw(backup now)) =~ /Success: backup (\S+)/;
+	like($new->ctl(qw(backup list)), qr/^0 .*\| \Q$label\E .*The primary site or cluster takes/s, '... and lists the latest of the primary site');
+	like($new->ctl(qw(copy create --time), '2001-01-01 00:00+00'), qr/^1 .*If each site has its own repository/s, 'a copy that fails there mentions the other site');
 	$north->wait_for('south could take over', sub { $old->rest('/metrics')->{content} =~ /^patroni_multisite_can_take_over\S+ 1/m }, every_ms => 500);
-	like(ctl($old, qw(site-switchover --force --target-site south)), qr/^0 /, 'the sites are switched');
+	like($old->ctl(qw(site-switchover --force --target-site south)), qr/^0 /, 'the sites are switched');
 	is(wait_for_backups($south, 3)->{backups}[-1]{type}, 'full', 'the new primary site takes a backup');
 	ok($new->wait_for_log(qr/owns the backup repository: this site is the primary site/), '... into the same stanza, without waiting');
 	$_->stop for $old, $new;
@@ -60,8 +60,8 @@ sub test_citus
 		like(enable($nodes[$group], '--group', $group), qr/^0 /, "backups of group $group are enabled");
 		is(scalar labels_in($repository, "$nodes[$group]{config}{scope}-$group"), 1, '... in its own stanza');
 	}
-	like(ctl($nodes[1], qw(backup verify --group 1)), qr/^0 /, 'the backup of a worker is verified');
-	like(ctl($nodes[1], qw(backup verify --group 0)), qr/^0 /, '... and that of another group');
+	like($nodes[1]->ctl(qw(backup verify --group 1)), qr/^0 /, 'the backup of a worker is verified');
+	like($nodes[1]->ctl(qw(backup verify --group 0)), qr/^0 /, '... and that of another group');
 	return;
 }
 

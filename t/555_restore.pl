@@ -4,7 +4,7 @@
 use strict;
 use warnings;
 
-use Backups qw(ctl labels_in wait_for_backups);
+use Backups qw(labels_in wait_for_backups);
 use ManualPage;
 use PatroniCluster;
 use Restores qw(backed_up_cluster kept_on time_on);
@@ -45,9 +45,9 @@ my @restore = map { /^2026/ ? $time : $_ } words_of('Recovering to a point in ti
 
 for my $words ([], [qw(--latest --name x)], [qw(--time nonsense)], [qw(--time 2999-01-01)], [qw(--lsn 1/)], [ '--name', 'x' x 64 ], [qw(--latest --timeline 0)])
 {
-	like(ctl($two, 'restore', '--force', @$words), qr/^2 /, "usage error: restore @$words");
+	like($two->ctl('restore', '--force', @$words), qr/^2 /, "usage error: restore @$words");
 }
-like(ctl($two, qw(restore --force --time 2001-01-01)), qr/^1 .*no backup ended before the target.*earliest possible target is 20/s, 'a time before the first backup is refused');
+like($two->ctl(qw(restore --force --time 2001-01-01)), qr/^1 .*no backup ended before the target.*earliest possible target is 20/s, 'a time before the first backup is refused');
 like(join(' ', $cluster->patroni_ctl({ config => $two->{yaml}, input => "n\n" }, @restore)),
 	qr/^1 .*New primary: node2.*All transactions committed from 20\S+ on will be lost.*Aborted/s, 'it says what will be lost, and asks');
 is($cluster->key('rolling'), undef, 'nothing has begun');
@@ -57,16 +57,16 @@ PatroniCluster::spew($cluster->{gate}, '');
 $cluster->run_beside('restore', [ $ENV{PATRONI_CTL}, '-c', $one->{yaml}, @restore, '--force' ]);
 $cluster->wait_for('the backup is restored', sub { -e "$cluster->{gate}.reached" });
 $cluster->stop_beside('restore', 'KILL');
-like(ctl($two, 'list'), qr/Health: (?!healthy).*restore is in progress/s, 'the verdict names the restore');
-unlike(ctl($two, 'list'), qr/patroni_ctl explain/, '... and does not advise an election');
-like(ctl($one, qw(discard --force)), qr/^0 A restore is in progress/, 'the old data cannot be discarded yet');
-like(ctl($two, qw(restore --latest --force)), qr/^1 .*another target is in progress/s, 'a second restore is refused');
+like($two->ctl('list'), qr/Health: (?!healthy).*restore is in progress/s, 'the verdict names the restore');
+unlike($two->ctl('list'), qr/patroni_ctl explain/, '... and does not advise an election');
+like($one->ctl(qw(discard --force)), qr/^0 A restore is in progress/, 'the old data cannot be discarded yet');
+like($two->ctl(qw(restore --latest --force)), qr/^1 .*another target is in progress/s, 'a second restore is refused');
 $one->kill9;
 my @follow = words_of('If it fails or is interrupted', 'restore');
-like(ctl($two, words_of('If it fails or is interrupted', 'restore --cancel')), qr/^0 /, 'the restore is canceled');
+like($two->ctl(words_of('If it fails or is interrupted', 'restore --cancel')), qr/^0 /, 'the restore is canceled');
 unlink $cluster->{gate};
 $one->start;
-like(ctl($two, @follow), qr/^1 .*was canceled/s, '... and ends');
+like($two->ctl(@follow), qr/^1 .*was canceled/s, '... and ends');
 $cluster->wait_for_leader(is => $one);
 $cluster->wait_until_failover_ready;
 $writer->wait_for_more(2);
@@ -100,14 +100,14 @@ $three->start;
 $cluster->wait_for('the member declines the leader lock', sub { substr($three->log_text, $offset) =~ /Rule "outdated"/ });
 $cluster->delete_key('failover');
 $cluster->wait_for('it has published its timeline', sub { ($cluster->key_json('members/node3') // {})->{timeline} });
-like(ctl($three, qw(failover --force --candidate node3)), qr/data from before a restore|no good candidates/, 'the member that was down is refused as a candidate');
+like($three->ctl(qw(failover --force --candidate node3)), qr/data from before a restore|no good candidates/, 'the member that was down is refused as a candidate');
 is($cluster->key('leader'), undef, '... and is not promoted');
 rename "$cluster->{repository}.away", $cluster->{repository} or die;
 $_->start for $one, $two;
 $cluster->wait_until_failover_ready;
 is($three->sql('TABLE dropped'), 42, 'it gets the restored data');
 
-like(ctl($one, words_of('Recovering to a point in time', 'discard'), '--force'), qr/^0 Removed \S+before-restore/, 'discard removes the old data');
+like($one->ctl(words_of('Recovering to a point in time', 'discard'), '--force'), qr/^0 Removed \S+before-restore/, 'discard removes the old data');
 is(scalar kept_on($one), 0, '... completely');
 is($page->left_out =~ s/^(?:Undoing a restore|Restoring on new hosts|Creating a staging cluster): .*\n//mgr, '', 'no command of the page is left out, except those of 557_restore_new_hosts, 610_restore_prepare and 702_staging');
 done_testing();

@@ -5,7 +5,7 @@
 use strict;
 use warnings;
 
-use Backups qw(ctl labels_in wait_for_backups);
+use Backups qw(labels_in wait_for_backups);
 use File::Path qw(remove_tree);
 use PatroniCluster;
 use Restores qw(backed_up_cluster kept_on time_on);
@@ -36,7 +36,7 @@ sub restores_to
 {
 	my ($rows, @words) = @_;
 
-	like(ctl($node, qw(restore --force), @words), qr/^0 .*Success: the cluster is restored$/ms, "restore @words");
+	like($node->ctl(qw(restore --force), @words), qr/^0 .*Success: the cluster is restored$/ms, "restore @words");
 	is(rows(), $rows, "... gives rows $rows");
 	wait_for_backups($cluster, ++$n_backups);
 	return;
@@ -47,7 +47,7 @@ sub is_refused
 	my ($reason, @words) = @_;
 	my $started = $node->sql('SELECT pg_postmaster_start_time()');
 
-	like(ctl($node, qw(restore --force), @words), qr/^1 .*$reason.*Nothing was changed/s, "restore @words is refused");
+	like($node->ctl(qw(restore --force), @words), qr/^1 .*$reason.*Nothing was changed/s, "restore @words is refused");
 	is($node->sql('SELECT pg_postmaster_start_time()'), $started, '... while the primary keeps running');
 	is(join('', glob "$node->{directory}/{,*/}*patroni-staged"), '', '... and nothing is left');
 	return;
@@ -57,7 +57,7 @@ sub newest_label { return (labels_in($cluster->{repository}, $cluster->{scope}))
 
 # One tablespace is in the backup, and recovery creates the other.
 add_tablespace('early');
-like(ctl($node, qw(backup now)), qr/^0 /, 'a backup has a tablespace');
+like($node->ctl(qw(backup now)), qr/^0 /, 'a backup has a tablespace');
 $n_backups++;
 add_tablespace('late');
 $node->sql(q{INSERT INTO early VALUES (1); INSERT INTO late VALUES (2); SELECT pg_create_restore_point('it''s \ #1'); INSERT INTO late VALUES (3)});
@@ -71,7 +71,7 @@ $node->sql(q{CREATE DATABASE half STRATEGY file_copy; UPDATE pg_database SET dat
 $node->sql('INSERT INTO early VALUES (4)');
 PatroniCluster::spew("$node->{data_directory}/own.key", 'own');
 
-like(ctl($node, qw(backup now --full)), qr/^0 /, 'a backup follows the restore points');
+like($node->ctl(qw(backup now --full)), qr/^0 /, 'a backup follows the restore points');
 $n_backups++;
 
 is_refused('the target is not in the WAL', @$_) for [qw(--name missing)], [qw(--lsn FF/0)];
@@ -81,7 +81,7 @@ PatroniCluster::spew($bundle, 'x' x -s "$bundle.away");    # a backup that lacks
 is_refused('pgBackRest failed.*may be damaged. Add --backup', '--latest');
 rename "$bundle.away", $bundle or die;
 
-like(ctl($node, qw(restore --force --name invalid)), qr/^1 .*"half" does not accept connections.*has returned to the old data/s, 'an unusable database fails the restore');
+like($node->ctl(qw(restore --force --name invalid)), qr/^1 .*"half" does not accept connections.*has returned to the old data/s, 'an unusable database fails the restore');
 is(rows(), '1,2,3,4', '... and the old data is back');
 is(join('', kept_on($node), glob "$cluster->{repository}/archive/*/*/*.history"), '', '... without a copy or a new timeline');
 
@@ -93,7 +93,7 @@ $node->sql('INSERT INTO early VALUES (5)');
 restores_to('1,2,3', '--time', $time);
 is($node->sql("\\connect shop\nSELECT current_database()"), 'shop', 'the database that was dropped next is back');
 is($node->sql('SELECT timeline_id FROM pg_control_checkpoint()'), 3, 'no timeline ID is used twice');
-ctl($node, qw(discard --force));
+$node->ctl(qw(discard --force));
 is(scalar kept_on($node), 0, 'discard removes all of both');
 
 if ($ENV{PATRONI_TEST_LONG})
@@ -107,7 +107,7 @@ if ($ENV{PATRONI_TEST_LONG})
 	restores_to('1,2,3,4,6', '--backup', newest_label());
 
 	$node->sql(q{CREATE DATABASE half; UPDATE pg_database SET datconnlimit = -2 WHERE datname = 'half'});
-	like(ctl($node, qw(restore --force --time), time_on($node)), qr/^0 .*"half" does not accept connections/s, 'a database that is invalid anyway is only a warning');
+	like($node->ctl(qw(restore --force --time), time_on($node)), qr/^0 .*"half" does not accept connections/s, 'a database that is invalid anyway is only a warning');
 	wait_for_backups($cluster, ++$n_backups);
 
 	my $segment = $node->sql('INSERT INTO early VALUES (8); SELECT pg_walfile_name(pg_switch_wal())');
@@ -123,6 +123,6 @@ if ($ENV{PATRONI_TEST_LONG})
 	$cluster->wait_for('the member without data has a key', sub { $cluster->key('members/node1') });
 	restores_to('1,2,3,4,6', '--latest');
 }
-ctl($node, 'pause');
-like(ctl($node, qw(restore --force --latest)), qr/^1 .*cannot restore a paused cluster/s, 'a paused cluster is refused');
+$node->ctl('pause');
+like($node->ctl(qw(restore --force --latest)), qr/^1 .*cannot restore a paused cluster/s, 'a paused cluster is refused');
 done_testing();

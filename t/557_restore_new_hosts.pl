@@ -10,7 +10,7 @@ use warnings;
 use File::Path qw(remove_tree);
 use ManualPage;
 use PatroniCluster;
-use SetupCluster qw(setup_cluster ctl_on);
+use SetupCluster qw(setup_cluster);
 use Test::More;
 
 plan skip_all => 'network namespaces cannot be made' unless PatroniCluster::can_cut_networks();
@@ -18,29 +18,16 @@ plan skip_all => 'setup gives its files to the user postgres' if ($ENV{TEST_USER
 plan skip_all => 'pgBackRest is not installed' unless PatroniCluster::program('pgbackrest');
 
 my $page = ManualPage->new('docs/restore.md', 15);
-my $cluster = setup_cluster('new_hosts');
+my $cluster = setup_cluster('new_hosts', peer => 1);
 my ($first, $second) = my @nodes = $cluster->nodes;
 my $repository = PatroniCluster::make_directory("$cluster->{base}/it's 100% #1");
-
-sub sql
-{
-	my ($node, $sql) = @_;
-	my (undef, $out, $err) = PatroniCluster::run_command([ PatroniCluster::as_user(), qw(psql -XAtq -h), $node->{directory}, '-c', $sql ], timeout => 300);
-
-	return $out || $err;
-}
 
 sub follow
 {
 	my ($node, $start, @more) = @_;
 	my (undef, @words) = split / /, $page->fetch('Restoring on new hosts', "patroni_ctl $start");
 
-	return ctl_on($node, @words, @more);
-}
-
-sub wait_until_healthy
-{
-	return $cluster->wait_for('three members are healthy', sub { ctl_on($first, 'list') =~ /Health: healthy \(3 of 3/ }, every_ms => 1000);
+	return $node->ctl(@words, @more);
 }
 
 for my $node (@nodes)
@@ -51,14 +38,14 @@ for my $node (@nodes)
 	PatroniCluster::spew($node->{yaml}, PatroniCluster::slurp($node->{yaml}) =~ s/^  dcs:.*\n\K/    backup: {repository: "$repository", owner_timeout: 8}\n/mr) if !$ENV{PATRONI_TEST_LONG};
 	$node->start;
 }
-wait_until_healthy();
-like(ctl_on($first, qw(edit-config --force --pg lock_timeout=77s --set ttl=31)), qr/^0 /, 'the dynamic configuration is edited');
-like(ctl_on($first, 'backup', $ENV{PATRONI_TEST_LONG} ? (qw(enable --force --repository), $repository) : 'now'), qr/^0 /, 'there is a backup');
-ctl_on($first, qw(edit-config --force --set backup.owner_timeout=8));
-my ($primary) = grep { sql($_, 'SELECT pg_is_in_recovery()') eq 'f' } @nodes;
-sql($primary, 'CREATE TABLE survivor AS SELECT 42');
-my $segment = sql($primary, 'SELECT pg_walfile_name(pg_switch_wal())');
-$cluster->wait_for('the table is archived', sub { sql($primary, "SELECT last_archived_wal >= '$segment' FROM pg_stat_archiver") eq 't' }, every_ms => 300);
+$first->wait_until_healthy(3);
+like($first->ctl(qw(edit-config --force --pg lock_timeout=77s --set ttl=31)), qr/^0 /, 'the dynamic configuration is edited');
+like($first->ctl('backup', $ENV{PATRONI_TEST_LONG} ? (qw(enable --force --repository), $repository) : 'now'), qr/^0 /, 'there is a backup');
+$first->ctl(qw(edit-config --force --set backup.owner_timeout=8));
+my ($primary) = grep { $_->sql_or_error('SELECT pg_is_in_recovery()') eq 'f' } @nodes;
+$primary->sql('CREATE TABLE survivor AS SELECT 42');
+my $segment = $primary->sql('SELECT pg_walfile_name(pg_switch_wal())');
+$cluster->wait_for('the table is archived', sub { $primary->sql_or_error("SELECT last_archived_wal >= '$segment' FROM pg_stat_archiver") eq 't' }, every_ms => 300);
 
 my %files = map { s{.*/}{}r => PatroniCluster::slurp($_) } grep { -e } glob "$first->{directory}/main{.yml,.backup,.ca.*,-node.pem}";
 $_->kill9 for @nodes;
@@ -70,14 +57,14 @@ for my $node (@nodes)
 	like(follow($node, 'setup'), qr/^0 /, "the new $node->{name} is set up");
 	$node->start;
 }
-$cluster->wait_for('all members run', sub { 3 == (() = ctl_on($first, 'list') =~ /^\| \d.*(?:running|streaming)/mg) }, every_ms => 1000);
+$cluster->wait_for('all members run', sub { 3 == (() = $first->ctl('list') =~ /^\| \d.*(?:running|streaming)/mg) }, every_ms => 1000);
 
 like(follow($second, 'restore', '--force'), qr/^0 .*ALL current data.*Success: the cluster is restored$/ms, 'the cluster is restored');
-wait_until_healthy();
-is(sql($_, "SELECT *, current_setting('lock_timeout') FROM survivor"), '42|77s', "$_->{name} has the data and the parameter") for @nodes;
-like(ctl_on($first, 'show-config'), qr/^ttl: 31/m, 'the configuration of the backup takes precedence over bootstrap.dcs');
-like(ctl_on($first, qw(backup now)), qr/^0 /, 'backups continue');
-like(ctl_on($first, 'check'), qr/^0 /, 'check finds no problem');
+$first->wait_until_healthy(3);
+is($_->sql("SELECT *, current_setting('lock_timeout') FROM survivor"), '42|77s', "$_->{name} has the data and the parameter") for @nodes;
+like($first->ctl('show-config'), qr/^ttl: 31/m, 'the configuration of the backup takes precedence over bootstrap.dcs');
+like($first->ctl(qw(backup now)), qr/^0 /, 'backups continue');
+like($first->ctl('check'), qr/^0 /, 'check finds no problem');
 
 # The rotation stops at the second member, whose new login is rejected.  The third still uses the old one.
 if ($ENV{PATRONI_TEST_LONG})
@@ -85,20 +72,20 @@ if ($ENV{PATRONI_TEST_LONG})
 	my $yaml = PatroniCluster::slurp($first->{yaml});
 	my @rotate = qw(rotate-password --force replication);
 
-	like(ctl_on($first, qw(switchover --force --candidate), $first->{host}), qr/^0 /, 'the first member becomes the primary');
-	wait_until_healthy();
+	like($first->ctl(qw(switchover --force --candidate), $first->{host}), qr/^0 /, 'the first member becomes the primary');
+	$first->wait_until_healthy(3);
 	PatroniCluster::spew($first->{yaml}, $yaml =~ s{^( +- )(?=hostssl all,replication)}{$1host replication patroni_rotation $second->{host}/32 reject\n$1}mr);
 	$first->reload;
-	$cluster->wait_for('the rule applies', sub { sql($first, "SELECT count(*) FROM pg_hba_file_rules WHERE user_name = '{patroni_rotation}'") eq '1' });
-	like(ctl_on($first, @rotate, qw(--timeout 20)), qr/^1 .*"\Q$second->{host}\E" does not stream with the new login/s, 'a rotation stops halfway');
+	$cluster->wait_for('the rule applies', sub { $first->sql_or_error("SELECT count(*) FROM pg_hba_file_rules WHERE user_name = '{patroni_rotation}'") eq '1' });
+	like($first->ctl(@rotate, qw(--timeout 20)), qr/^1 .*"\Q$second->{host}\E" does not stream with the new login/s, 'a rotation stops halfway');
 
 	$_->kill9 for @nodes;
 	remove_tree($_->{data_directory}) for @nodes;
 	PatroniCluster::spew($first->{yaml}, $yaml);
 	$_->start for @nodes;
 	$cluster->wait_for('no member has data', sub { 3 == grep { $_->log_text =~ /Rule "wait-for-data-holder"/ } @nodes }, every_ms => 1000);
-	like(ctl_on($nodes[2], qw(restore --latest --force)), qr/^0 /, 'the cluster is restored');
-	wait_until_healthy();
-	like(ctl_on($first, @rotate), qr/^0 Continuing/, 'and the rotation completes');
+	like($nodes[2]->ctl(qw(restore --latest --force)), qr/^0 /, 'the cluster is restored');
+	$first->wait_until_healthy(3);
+	like($first->ctl(@rotate), qr/^0 Continuing/, 'and the rotation completes');
 }
 done_testing();

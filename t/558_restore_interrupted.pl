@@ -4,7 +4,6 @@
 use strict;
 use warnings;
 
-use Backups qw(ctl);
 use PatroniCluster;
 use Restores qw(backed_up_cluster kept_on time_on);
 use Test::More;
@@ -63,7 +62,7 @@ for my $who ($ENV{PATRONI_TEST_LONG} ? qw(primary all) : 'restoring')
 	$cluster->wait_for('the restore ends without the command', sub { $cluster->key_json('rolling')->{state} ne 'running' });
 	$cluster->wait_until_failover_ready;
 	$cluster->wait_for_leader->sql("INSERT INTO $table VALUES (43)");
-	like(ctl($restoring, @restore), qr/^0 The last restore ended.*Success: the cluster is restored$/ms, "$who: the same command reports the success");
+	like($restoring->ctl(@restore), qr/^0 The last restore ended.*Success: the cluster is restored$/ms, "$who: the same command reports the success");
 	$cluster->wait_until_replayed;
 	for my $node ($cluster->nodes)
 	{

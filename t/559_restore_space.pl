@@ -5,7 +5,6 @@
 use strict;
 use warnings;
 
-use Backups qw(ctl);
 use PatroniCluster;
 use Restores qw(backed_up_cluster kept_on);
 use SmallDisks;
@@ -22,15 +21,15 @@ plan skip_all => 'no file system can be mounted here' if grep { !$cluster->mount
 
 my $small = PatroniCluster::make_directory("$node->{directory}/small/space");
 $node->sql("CREATE TABLESPACE small LOCATION '$small'");
-like(ctl($node, @restore), qr/^1 .*MB free, and needs.*Nothing was changed/s, 'too little space is refused');
+like($node->ctl(@restore), qr/^1 .*MB free, and needs.*Nothing was changed/s, 'too little space is refused');
 
 $node->sql("CREATE TABLESPACE mounted LOCATION '$node->{directory}/mounted'; CREATE TABLE t TABLESPACE mounted AS SELECT 42");
-like(ctl($node, @restore), qr/^1 .*is a mount point.*--discard-old-data/s, 'so is a mount point');
+like($node->ctl(@restore), qr/^1 .*is a mount point.*--discard-old-data/s, 'so is a mount point');
 
-like(ctl($node, @restore, '--discard-old-data'), qr/^0 .*NO DATA may be left.*Success: the cluster is restored$/ms, '--discard-old-data warns, and restores');
+like($node->ctl(@restore, '--discard-old-data'), qr/^0 .*NO DATA may be left.*Success: the cluster is restored$/ms, '--discard-old-data warns, and restores');
 is($node->sql('TABLE t'), 42, 'the table is there');
 is(scalar kept_on($node), 0, 'nothing is kept');
-unlike(ctl($node, 'restore'), qr/MB free/, 'with enough space, there is no warning');
+unlike($node->ctl('restore'), qr/MB free/, 'with enough space, there is no warning');
 $node->stop;
 
 # The volume counts as full below 13 MB, and as about to fill below 27 MB.
@@ -45,5 +44,5 @@ $cluster->run_beside('restore', [ $ENV{PATRONI_CTL}, '-c', $node->{yaml}, @resto
 $cluster->wait_for('the recovery runs', sub { -e "$cluster->{gate}.reached" });
 PatroniCluster::run_command([ 'fallocate', '-l', (SmallDisks::free_mb($node) - 24) . 'M', "$node->{directory}/small/other" ]);
 unlink $cluster->{gate};
-like(ctl($node, 'restore'), qr/^0 .*member "node1" has only \d+ MB free .* full below 13 MB/s, 'a volume that fills during the recovery is reported');
+like($node->ctl('restore'), qr/^0 .*member "node1" has only \d+ MB free .* full below 13 MB/s, 'a volume that fills during the recovery is reported');
 done_testing();

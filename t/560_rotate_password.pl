@@ -9,26 +9,24 @@ use IPC::Run ();
 use JSON::PP qw(decode_json encode_json);
 use MIME::Base64 qw(encode_base64);
 use PatroniCluster;
-use SetupCluster qw(setup_cluster ctl_on);
+use SetupCluster qw(setup_cluster);
 use Test::More;
 
 plan skip_all => 'network namespaces cannot be made' unless PatroniCluster::can_cut_networks();
 plan skip_all => 'setup gives its files to the user postgres' if ($ENV{TEST_USER} // 'postgres') ne 'postgres';
 
-my $cluster = setup_cluster('rotate');
+my $cluster = setup_cluster('rotate', peer => 1);
 my @nodes = $cluster->nodes;
 my @roles = qw(dcs restapi superuser replication);
 my ($primary, $standby, $third, %seen);
 
-sub run_on { my ($node, @words) = @_; return join ' ', PatroniCluster::run_command([ $cluster->in_namespace($node->{name}), @words ], timeout => 300); }
-sub sql { my ($node, $sql) = @_; return (PatroniCluster::run_command([ PatroniCluster::as_user(), qw(psql -XAtq -h), $node->{directory}, '-c', $sql ], timeout => 300))[1]; }
-sub rotate { my ($node, @words) = @_; return run_on($node, qw(patroni_ctl -c), $node->{yaml}, qw(rotate-password --force), @words); }
+sub rotate { my ($node, @words) = @_; return $node->ctl({ timeout => 300 }, qw(rotate-password --force), @words); }
 sub logs { return join '', map { $_->log_text } @nodes; }
 
 sub password
 {
 	my ($node, $role) = @_;
-	my ($password) = ctl_on($node, 'show-password', $role) =~ /^0 (\w+)\s*$/ or die "$node->{name} does not show the password of $role";
+	my ($password) = $node->ctl('show-password', $role) =~ /^0 (\w+)\s*$/ or die "$node->{name} does not show the password of $role";
 
 	$seen{$password} = 1;
 	return $password;
@@ -37,10 +35,8 @@ sub password
 sub edit
 {
 	my ($node, $change) = @_;
-	local $_ = PatroniCluster::slurp($node->{yaml});
 
-	$change->() or die 'the configuration is not as expected';
-	PatroniCluster::spew($node->{yaml}, $_);
+	$node->edit($change);
 	return if !$node->is_started;
 
 	my $offset = $node->log_size;
@@ -55,7 +51,7 @@ sub etcd
 	my $keys = "$primary->{directory}/store";
 
 	$_ = encode_base64($_, '') for values %body;
-	return decode_json(run_on($primary, qw(curl -s --noproxy * --cacert), "$keys/ca.crt", '--cert', "$keys/node.crt", '--key', "$keys/node.key",
+	return decode_json($cluster->run_on($primary, qw(curl -s --noproxy * --cacert), "$keys/ca.crt", '--cert', "$keys/node.crt", '--key', "$keys/node.key",
 			'-d', encode_json(\%body), "https://$primary->{host}:2389/v3/$path") =~ s/^0 //r);
 }
 
@@ -64,7 +60,7 @@ sub wait_for_standbys
 	my ($count) = @_;
 
 	return $cluster->wait_for("$count standbys stream", sub {
-		($primary) = grep { sql($_, q{SELECT count(*) FROM pg_stat_replication WHERE sync_state = 'quorum' AND usename = 'replicator'}) eq $count } $primary // @nodes or return;
+		($primary) = grep { $_->sql_or_error(q{SELECT count(*) FROM pg_stat_replication WHERE sync_state = 'quorum' AND usename = 'replicator'}) eq $count } $primary // @nodes or return;
 	}, every_ms => 1000, timeout => 240);
 }
 
@@ -73,7 +69,7 @@ sub check_passes
 	my ($what) = @_;
 	my $said;
 
-	$cluster->wait_for($what, sub { ($said = ctl_on($primary, 'check')) =~ /^0 / }, every_ms => 1000, or_undef => 1);
+	$cluster->wait_for($what, sub { ($said = $primary->ctl('check')) =~ /^0 / }, every_ms => 1000, or_undef => 1);
 	like($said, qr/^0 .*problems: 0/s, "check passes $what");
 	return $said;
 }
@@ -83,8 +79,8 @@ edit($_, sub { s/ttl: 10/ttl: 40/ && s/retry_timeout: 3/retry_timeout: 15/ && s/
 $_->start for @nodes;
 wait_for_standbys(2);
 ($standby, $third) = grep { $_ != $primary } @nodes;
-sql($primary, q{CREATE ROLE app LOGIN PASSWORD 'secret'; CREATE TABLE writes (id bigint PRIMARY KEY, sent_us bigint); GRANT ALL ON writes TO app});
-sql($primary, q{ALTER DATABASE postgres SET log_statement = 'ddl'});
+$primary->sql(q{CREATE ROLE app LOGIN PASSWORD 'secret'; CREATE TABLE writes (id bigint PRIMARY KEY, sent_us bigint); GRANT ALL ON writes TO app});
+$primary->sql(q{ALTER DATABASE postgres SET log_statement = 'ddl'});
 
 my %old = map { $_ => password($primary, $_) } @roles;
 my $ca = "$primary->{directory}/main.ca.crt";
@@ -112,7 +108,7 @@ do
 	$n_runs = 0 if !$step;
 	if (($step // '') eq 'superuser: step 3')
 	{
-		like(ctl_on($primary, 'check'), qr/^1 .*is not complete\n.*rotate-password all.*problems: 1/s, 'check reports the unfinished change, and nothing else');
+		like($primary->ctl('check'), qr/^1 .*is not complete\n.*rotate-password all.*problems: 1/s, 'check reports the unfinished change, and nothing else');
 	}
 } while ($n_runs);
 like($said, qr/^Continuing.*replication: the password is changed/s, 'the command completes');
@@ -131,7 +127,7 @@ $third->stop;
 etcd('kv/deleterange', key => "/service/demo/members/$third->{host}");    # instead of waiting for ttl
 like(rotate($primary, 'dcs'), qr/^1 .*"$third->{host}" is down.*node remove/s, 'the password of the DCS needs all nodes');
 like(rotate($standby, $_), qr/^0 .*"$third->{host}" is down/s, "that of $_ does not") for qw(replicator superuser);
-like(sql($primary, q{SELECT patroni.rotate_password('restapi')}), qr/the password is changed/, 'nor that of the REST API, from SQL');
+like($primary->sql(q{SELECT patroni.rotate_password('restapi')}, timeout => 300), qr/the password is changed/, 'nor that of the REST API, from SQL');
 is(etcd('kv/deleterange', key => '/service/demo/secrets')->{deleted}, 1, 'the DCS loses the key');
 $cluster->wait_for('the members write it again', sub { etcd('kv/range', key => '/service/demo/secrets')->{kvs} }, every_ms => 500);
 $third->start;
@@ -143,12 +139,12 @@ is(join("\n", logs() =~ /^.*(?:authentication failed|no password supplied|role "
 # --- the old passwords ---
 
 my %log_in = (
-	superuser => sub { run_on($standby, 'psql', "host=$primary->{host} user=postgres password=$_[0]", '-Xc', 'SELECT') },
-	replication => sub { run_on($standby, 'psql', "host=$primary->{host} user=replicator replication=true password=$_[0]", '-Xc', 'IDENTIFY_SYSTEM') },
-	restapi => sub { run_on($standby, qw(curl -sSf --noproxy * --cacert), $ca, '-u', "admin:$_[0]", "https://$primary->{host}:8008/config") },
+	superuser => sub { $cluster->run_on($standby, 'psql', "host=$primary->{host} user=postgres password=$_[0]", '-Xc', 'SELECT') },
+	replication => sub { $cluster->run_on($standby, 'psql', "host=$primary->{host} user=replicator replication=true password=$_[0]", '-Xc', 'IDENTIFY_SYSTEM') },
+	restapi => sub { $cluster->run_on($standby, qw(curl -sSf --noproxy * --cacert), $ca, '-u', "admin:$_[0]", "https://$primary->{host}:8008/config") },
 	dcs => sub {
 		PatroniCluster::spew("$cluster->{base}/client.yml", PatroniCluster::slurp($standby->{yaml}) =~ s/$old{dcs}/$_[0]/r);
-		run_on($standby, qw(patroni_ctl -c), "$cluster->{base}/client.yml", 'show-config');
+		$cluster->run_on($standby, qw(patroni_ctl -c), "$cluster->{base}/client.yml", 'show-config');
 	},
 );
 
@@ -170,7 +166,7 @@ like(rotate($_, 'superuser'), qr/^1 .*has a different "postgresql.authentication
 like(rotate($primary, 'replication'), qr/^1 .*was not changed.*"replicator,patroni_rotation"/s, 'pg_hba rules that do not admit the temporary role');
 edit($third, sub { s/edited_by_hand/$old{superuser}/ && s/.*host replication patroni_rotation.*\n// });
 is_deeply({ map { $_ => password($standby, $_) } @roles }, \%current, 'the passwords are as before');
-is(sql($primary, q{SELECT count(*) FROM pg_roles WHERE rolname = 'patroni_rotation'}), 0, 'and no temporary role is left');
+is($primary->sql(q{SELECT count(*) FROM pg_roles WHERE rolname = 'patroni_rotation'}), 0, 'and no temporary role is left');
 check_passes('after the refusals');
 
 # --- throughout ---
@@ -178,12 +174,12 @@ check_passes('after the refusals');
 $writer->wait_for_more(2);
 is_deeply([ $writer->errors ], [], 'the client has seen no error');
 PatroniCluster::measured('longest pause of writes: ' . $writer->stop->{longest_gap_ms} . ' ms');
-is(sql($primary, 'SELECT count(*) FROM writes WHERE id IN (' . join(',', map { $_->{id} } $writer->acks) . ')'), scalar $writer->acks, 'and has lost no write');
+is($primary->sql('SELECT count(*) FROM writes WHERE id IN (' . join(',', map { $_->{id} } $writer->acks) . ')'), scalar $writer->acks, 'and has lost no write');
 
 my %text = (
 	"etcd's log of all writes" => join('', map { PatroniCluster::slurp($_) } glob "$primary->{directory}/store/member/wal/*.wal"),
 	'the logs' => logs(),
-	'patroni.settings()' => sql($primary, 'SELECT patroni.settings()'),
+	'patroni.settings()' => $primary->sql('SELECT patroni.settings()'),
 );
 
 like($text{"etcd's log of all writes"}, qr/"sealed:1:/, 'the DCS has the sealed passwords');

@@ -19,7 +19,7 @@ my $obstacle = Hosts::obstacle();
 plan skip_all => "the procedures of the manual need hosts with systemd: $obstacle" if $obstacle;
 
 my $is_long = $ENV{PATRONI_TEST_LONG};
-my $hosts = Hosts->new;
+my $hosts = Hosts->new(interval_s => 1.2);
 my @nodes = $is_long ? (1, 2, 3) : (1);
 my $client = 21;
 my $etc = '/etc/patroni_bgw';
@@ -27,23 +27,13 @@ my $rotate = 'patroni_ctl rotate-password --force';
 my $app = 'dbname=app user=app password=secret sslmode=verify-full sslrootcert=/root/main.ca.crt';
 my $any_primary = 'host=10.0.0.1,10.0.0.2,10.0.0.3 target_session_attrs=read-write connect_timeout=5';
 
-# Exit status, output and errors in one text.
-sub run_on { my (@arguments) = @_; return join ' ', $hosts->try_on(@arguments); }
-
-sub soon
-{
-	my ($what, $pattern, $host, $command) = @_;
-
-	return ok($hosts->wait_for($what, sub { my ($seen) = @_; (${$seen} = run_on($host, $command)) =~ $pattern or do { sleep 1; 0 } }), $what);
-}
-
 # A single member always has one problem.
 sub settle
 {
 	my ($what) = @_;
 	my $count = @nodes;
 
-	return soon("healthy $what", $count > 1 ? qr/^0 .*Members: $count, problems: 0/s : qr/accepts writes, 1 of 1.*no standby can take over.*problems: 1\b/s, 1, 'patroni_ctl check');
+	return $hosts->soon("healthy $what", $count > 1 ? qr/^0 .*Members: $count, problems: 0/s : qr/accepts writes, 1 of 1.*no standby can take over.*problems: 1\b/s, 1, 'patroni_ctl check');
 }
 
 sub leader { return $hosts->on(1, 'patroni_ctl list -f tsv') =~ /\.(\d)\tLeader\t/ ? $1 : die "there is no leader\n"; }
@@ -54,7 +44,7 @@ sub served
 {
 	my ($host, $port, @options) = @_;
 
-	return run_on($host, "openssl s_client -connect 10.0.0.$host:$port -starttls postgres < /dev/null 2> /dev/null | openssl x509 -noout -serial @options");
+	return $hosts->run_on($host, "openssl s_client -connect 10.0.0.$host:$port -starttls postgres < /dev/null 2> /dev/null | openssl x509 -noout -serial @options");
 }
 
 # A new connection for each row.
@@ -63,13 +53,13 @@ sub start_client
 	my ($server) = @_;
 
 	$hosts->on($client, qq{rm -f stop; (until [ -e stop ]; do psql -XAtq "$app $server" -c 'INSERT INTO t DEFAULT VALUES RETURNING i'; sleep 0.5; done; echo end) > written 2> errors &});
-	return soon('a client writes', qr/^0 [\da-f-]{36}/, $client, 'cat written errors');
+	return $hosts->soon('a client writes', qr/^0 [\da-f-]{36}/, $client, 'cat written errors');
 }
 
 # Returns its errors.
 sub stop_client
 {
-	soon('the client ends', qr/^0 end/, $client, 'touch stop; tail -n 1 written');
+	$hosts->soon('the client ends', qr/^0 end/, $client, 'touch stop; tail -n 1 written');
 
 	my @rows = $hosts->on($client, 'cat written') =~ /^(\S{36})$/mg;
 	my %is_present = map { $_ => 1 } split /\n/, $hosts->on($client, qq{psql -XAt "$app $any_primary" -c 'TABLE t'});
@@ -89,14 +79,14 @@ sub timer
 	{
 		my $old = served(1, 5432);
 
-		soon('the timer waits', qr/^0 waiting/, 1, 'systemctl show -P SubState patroni_renew@main.timer');
+		$hosts->soon('the timer waits', qr/^0 waiting/, 1, 'systemctl show -P SubState patroni_renew@main.timer');
 		$hosts->on(1, "cd $etc; pem=\$(openssl x509 -in main-node.pem -x509toreq -copy_extensions copy -key main-node.pem"
 			  . " | openssl x509 -req -copy_extensions copy -CA main.ca.crt -CAkey main.ca.key -days $days && openssl pkey -in main-node.pem) && echo \"\$pem\" > main-node.pem");
 		$hosts->on(1, 'systemctl restart patroni_renew@main.timer');
 		$hosts->wait_for('PostgreSQL has another certificate', sub { served(1, 5432) ne $old });
 		like(served(1, 5432, -checkend => 815 * 86400) . served(1, 5432, -checkend => 824 * 86400), qr/will not expire.*will expire/s, "one for $days days is renewed for 820");
 	}
-	soon('the unit succeeds', qr/^0 success\ninactive/, 1, 'systemctl show -P Result,ActiveState patroni_renew@main');
+	$hosts->soon('the unit succeeds', qr/^0 success\ninactive/, 1, 'systemctl show -P Result,ActiveState patroni_renew@main');
 
 	my $before = passwords(1);
 
@@ -122,7 +112,7 @@ sub proxy
 	# so that PgBouncer also keeps opening connections
 	$renew_proxy->();
 	$hosts->on($client, 'echo "server_lifetime = 1" >> /etc/pgbouncer/local.ini; systemctl reload pgbouncer');
-	soon('PgBouncer leads to the primary', qr/^0 f/, $client, qq{psql -XAt "$app host=10.0.0.$client port=6432" -c 'SELECT pg_is_in_recovery()'});
+	$hosts->soon('PgBouncer leads to the primary', qr/^0 f/, $client, qq{psql -XAt "$app host=10.0.0.$client port=6432" -c 'SELECT pg_is_in_recovery()'});
 
 	my %is_old = map { $_ => 1 } $secrets->();
 
@@ -157,7 +147,7 @@ sub reboots
 			$hosts->on($host, "$rotate all > said 2>&1 & until grep -qE '$role: step $step|Error' said; do sleep 0.1; done; sleep 0.2; kill -STOP \$!; ! grep -A 3 Error said");
 			$hosts->power_off($host);
 			$hosts->boot($host);
-			soon("$role, step $step: the cluster recovers from the reboot of node $host", qr/is not complete.*Members: 3, problems: 1\b/s, $host, 'patroni_ctl check');
+			$hosts->soon("$role, step $step: the cluster recovers from the reboot of node $host", qr/is not complete.*Members: 3, problems: 1\b/s, $host, 'patroni_ctl check');
 		}
 	}
 	like($hosts->on(1, "$rotate all"), qr/^Continuing/, 'the command completes');
@@ -174,21 +164,21 @@ sub removal
 	$hosts->on(1, "$rotate dcs");
 	$hosts->power_off(3);
 	$hosts->boot(4);
-	soon('the member is down', qr/^0 (?!.*10\.0\.0\.3\t.*(?:running|streaming))/s, 1, 'patroni_ctl list -f tsv');
+	$hosts->soon('the member is down', qr/^0 (?!.*10\.0\.0\.3\t.*(?:running|streaming))/s, 1, 'patroni_ctl list -f tsv');
 	like($hosts->on(1, 'patroni_ctl node replace 10.0.0.3 10.0.0.4 --witness --force'), qr/rotate-password all/, 'the removal names the next step');
 	$hosts->on(4, 'patroni_ctl node join', input => $hosts->on(1, 'patroni_ctl node export 10.0.0.4'));
 	@nodes = (1, 2);
 	settle('with a witness that has joined after a rotation');
-	like(run_on(1, 'patroni_ctl check'), qr/a removed node still knows/, 'check reminds of it');
+	like($hosts->run_on(1, 'patroni_ctl check'), qr/a removed node still knows/, 'check reminds of it');
 	$hosts->boot(3);
-	like(run_on(3, 'patroni_ctl list'), qr/^0 /, 'the removed node can still read the DCS');
+	like($hosts->run_on(3, 'patroni_ctl list'), qr/^0 /, 'the removed node can still read the DCS');
 	start_client('host=10.0.0.' . leader());
 	$hosts->on(1, "$rotate all");
 	is(stop_client(), '', 'it has seen no error');
 	settle('after the rotation');
-	unlike(run_on(1, 'patroni_ctl check'), qr/a removed node/, 'the reminder is gone');
-	like(run_on(3, 'patroni_ctl list'), qr/^1 .*certificate problem/s, 'the removed node is refused by the DCS');
-	like(run_on(3, "curl -sSf --noproxy '*' --cacert $etc/main.ca.crt -u admin:\$(patroni_ctl show-password restapi) https://10.0.0.1:8008/config"), qr/401/, 'and by the REST API');
+	unlike($hosts->run_on(1, 'patroni_ctl check'), qr/a removed node/, 'the reminder is gone');
+	like($hosts->run_on(3, 'patroni_ctl list'), qr/^1 .*certificate problem/s, 'the removed node is refused by the DCS');
+	like($hosts->run_on(3, "curl -sSf --noproxy '*' --cacert $etc/main.ca.crt -u admin:\$(patroni_ctl show-password restapi) https://10.0.0.1:8008/config"), qr/401/, 'and by the REST API');
 
 	my %is_known = map { $_ => 1 } split /\n/, passwords(3);
 
@@ -201,10 +191,10 @@ sub removal
 	# This time it cannot learn of its removal, so its supervisor keeps running.
 	$hosts->on(1, 'patroni_ctl switchover --force --candidate 10.0.0.1') if leader() == 3;
 	$hosts->power_off(3);
-	soon('the member is down again', qr/^0 (?!.*10\.0\.0\.3\t.*(?:running|streaming))/s, 1, 'patroni_ctl list -f tsv');
+	$hosts->soon('the member is down again', qr/^0 (?!.*10\.0\.0\.3\t.*(?:running|streaming))/s, 1, 'patroni_ctl list -f tsv');
 	$hosts->on(1, "patroni_ctl node remove 10.0.0.3 --force && $rotate all");
 	$hosts->boot(3);
-	soon('its supervisor is refused by the DCS', qr/^0 /, 3, 'journalctl -b -u patroni_supervisor@main | grep "certificate problem"');
+	$hosts->soon('its supervisor is refused by the DCS', qr/^0 /, 3, 'journalctl -b -u patroni_supervisor@main | grep "certificate problem"');
 	$hosts->on(1, 'patroni_ctl node add 10.0.0.3');
 	$hosts->on(3, 'patroni_ctl node join', input => $hosts->on(1, 'patroni_ctl node export 10.0.0.3'));
 	settle('after a node was admitted again that was off during the rotation');

@@ -7,12 +7,10 @@ use warnings;
 use PatroniCluster;
 use Test::More;
 
-my $cluster = PatroniCluster->new('rotate', members => 1, dcs => { LONG_LEASE },
+my $cluster = PatroniCluster->new('rotate', commands => { timeout => 300 }, members => 1, dcs => { LONG_LEASE },
 	config => sub { unshift @{ $_[1]{postgresql}{pg_hba} }, 'host all,replication all samehost scram-sha-256' });
 my ($node) = $cluster->nodes;
 my $key = $node->{yaml} =~ s/\.\w+$/-node.identity/r;
-
-sub ctl { my (@words) = @_; return join ' ', PatroniCluster::run_command([ qw(patroni_ctl -c), $node->{yaml}, @words ], timeout => 300); }
 
 sub logs_in
 {
@@ -22,28 +20,28 @@ sub logs_in
 }
 
 $cluster->start;
-like(ctl(qw(rotate-password --force dcs)), qr/^1 .*no password for "dcs"/s, 'the credentials of an external DCS are not changed');
+like($node->ctl(qw(rotate-password --force dcs)), qr/^1 .*no password for "dcs"/s, 'the credentials of an external DCS are not changed');
 $cluster->edit_config({ pause => JSON::PP::true });
-like(ctl(qw(rotate-password --force all)), qr/^1 .*is paused/s, 'a pause is refused');
+like($node->ctl(qw(rotate-password --force all)), qr/^1 .*is paused/s, 'a pause is refused');
 is($cluster->key('secrets'), undef, 'and nothing is written');
 $cluster->edit_config({ pause => undef });
 
 PatroniCluster::spew($key, 'damaged');
-like(ctl(qw(rotate-password --force --timeout 1 rewind)), qr/^1 .*timed out.*"$node->{name}"/s, 'a member with a damaged key is named');
+like($node->ctl(qw(rotate-password --force --timeout 1 rewind)), qr/^1 .*timed out.*"$node->{name}"/s, 'a member with a damaged key is named');
 $node->wait_for_log(qr/is unusable; remove it/);
 ok(logs_in($node->{passwords}{rewind}), 'and the password is unchanged');
 unlink $key or die "could not remove $key: $!";
 
 $node->sql(q{ALTER ROLE replicator VALID UNTIL '2020-01-01'});
-my ($remedy) = ctl(qw(rotate-password --force replication)) =~ /^1 .*expired password.*(ALTER ROLE .*')/s;
+my ($remedy) = $node->ctl(qw(rotate-password --force replication)) =~ /^1 .*expired password.*(ALTER ROLE .*')/s;
 
 ok($remedy, 'an expired password is refused, with a remedy') and $node->sql($remedy);
 is($cluster->key_json('secrets')->{request}, undef, 'and no rotation is left unfinished');
 
-like(ctl(qw(rotate-password --force all)), qr/^0 .*rewind: the password is changed/s, 'then all passwords are changed');
+like($node->ctl(qw(rotate-password --force all)), qr/^0 .*rewind: the password is changed/s, 'then all passwords are changed');
 like(join(' ', $cluster->run_supervisor('--check-rollback', $node->{yaml})), qr/^1 .*superuser, replication, rewind: the password was rotated/s,
 	'the check before a rollback names them');
-ok(logs_in(ctl(qw(show-password rewinder)) =~ /^0 (\w+)/), 'the new one works');
+ok(logs_in($node->ctl(qw(show-password rewinder)) =~ /^0 (\w+)/), 'the new one works');
 ok(!logs_in($node->{passwords}{rewind}), 'and the old one does not');
 
 done_testing();

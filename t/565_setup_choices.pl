@@ -6,7 +6,7 @@ use strict;
 use warnings;
 
 use PatroniCluster;
-use SetupCluster qw(setup_cluster ctl_on join_node adapt_to_tests);
+use SetupCluster qw(setup_cluster join_node adapt_to_tests);
 use Test::More;
 
 plan skip_all => 'network namespaces cannot be made' unless PatroniCluster::can_cut_networks();
@@ -31,13 +31,11 @@ my $cluster = setup_cluster('choices', members => 4, spare => 1, edit => \&adapt
 my ($one, $two, $three, $four) = $cluster->nodes;
 my @nodes = ($one, $two, $three);
 
-sub ctl { my (@words) = @_; return ctl_on($one, @words); }
-
 sub check_passes
 {
 	my $count = @nodes;
 
-	return $cluster->wait_for('check passes', sub { my $said = ctl('check'); $said =~ /^0 .*Members: $count,/s && $said }, every_ms => 2000, timeout => 240);
+	return $cluster->wait_for('check passes', sub { my $said = $one->ctl('check'); $said =~ /^0 .*Members: $count,/s && $said }, every_ms => 2000, timeout => 240);
 }
 
 sub client_rules_are
@@ -50,7 +48,7 @@ sub client_rules_are
 
 $_->start for @nodes;
 $_->wait_for_sql('SELECT true') for @nodes;
-$cluster->wait_for('the first backup', sub { ctl(qw(backup list)) =~ /\d{8}-\d{6}F/ }, every_ms => 2000, timeout => 240);
+$cluster->wait_for('the first backup', sub { $one->ctl(qw(backup list)) =~ /\d{8}-\d{6}F/ }, every_ms => 2000, timeout => 240);
 unlike(check_passes(), qr/Warning|Note/, 'check has no warning');
 
 # --- pg_hba.conf ---
@@ -58,21 +56,21 @@ unlike(check_passes(), qr/Warning|Note/, 'check has no warning');
 my @set = qw(edit-config --force --set);
 
 client_rules_are("$cluster->{subnet}.0.0", 'the clients follow the line that rejects the superuser');
-like(ctl(@set, 'postgresql.pg_hba_shared=[hostssl all all 192.0.2.1 scram-sha-256]'), qr/^1 .*invalid pg_hba line/s, 'an invalid rule is refused');
-like(ctl(@set, 'postgresql.pg_hba_shared=[hostssl all all 192.0.2.0/24 scram-sha-256]'), qr/^0 /, 'the rules are changed once');
-like(ctl(qw(node add --name db4), $four->{host}), qr/^0 /, 'a node is added');
+like($one->ctl(@set, 'postgresql.pg_hba_shared=[hostssl all all 192.0.2.1 scram-sha-256]'), qr/^1 .*invalid pg_hba line/s, 'an invalid rule is refused');
+like($one->ctl(@set, 'postgresql.pg_hba_shared=[hostssl all all 192.0.2.0/24 scram-sha-256]'), qr/^0 /, 'the rules are changed once');
+like($one->ctl(qw(node add --name db4), $four->{host}), qr/^0 /, 'a node is added');
 like(join_node($one, 'db4', $four), qr/^0 /, 'and joins');
 $four->start;
 push @nodes, $four;
 $four->wait_for_sql('SELECT true');
 like(PatroniCluster::slurp($four->{log}), qr/cloning backup \S+ from the repository/, 'it is cloned from the repository');
 client_rules_are('192.0.2.0', 'all members have the new rules');
-ctl(@set, 'postgresql.pg_hba_shared=null');
+$one->ctl(@set, 'postgresql.pg_hba_shared=null');
 client_rules_are("$cluster->{subnet}.0.0", 'without the setting, the initial rules apply');
 
 # --- names, directories and memory ---
 
-like(ctl(qw(switchover --force --candidate db4)), qr/^0 /, 'a switchover by name') if check_passes();
+like($one->ctl(qw(switchover --force --candidate db4)), qr/^0 /, 'a switchover by name') if check_passes();
 for my $node (@nodes)
 {
 	$node->wait_for_sql('SELECT true');

@@ -21,25 +21,14 @@ my @nodes = (1, 2, 3);
 my $proxy = 21;
 my %psql = map { $_ => 'PGPASSWORD=secret ' . $page->fetch($_, 'psql') . ' -XAtq -v ON_ERROR_STOP=1' } qw(PgBouncer HAProxy);
 
-# Exit status, output and errors in one text.
-sub run_on { my (@arguments) = @_; return join ' ', $hosts->try_on(@arguments); }
-
-sub soon
-{
-	my ($what, $pattern, @arguments) = @_;
-
-	return ok($hosts->wait_for($what, sub { my ($seen) = @_; (${$seen} = run_on(@arguments)) =~ $pattern }), $what);
-}
-
 sub script_of { my ($heading) = @_; return $hosts->on(1, $page->fetch($heading, 'patroni_ctl proxy') =~ s/ \| ssh 10.0.0.$proxy sh$//r); }
-sub configure { my (@pairs) = @_; return $hosts->on(1, join ' -s ', 'patroni_ctl edit-config --force', @pairs); }
-sub settle { my ($what) = @_; return soon($what, qr/^0 .*Members: 3, problems: 0/s, 1, 'patroni_ctl check || { sleep 1; false; }'); }
+sub settle { my ($what) = @_; return $hosts->soon($what, qr/^0 .*Members: 3, problems: 0/s, 1, 'patroni_ctl check || { sleep 1; false; }'); }
 
 sub leads_to
 {
 	my ($heading, $host) = @_;
 
-	return soon("$heading leads to the primary with TLS on both sides", qr/^0 10.0.0.$host\|t\|f/, $proxy, $psql{$heading},
+	return $hosts->soon("$heading leads to the primary with TLS on both sides", qr/^0 10.0.0.$host\|t\|f/, $proxy, $psql{$heading},
 		input => 'SELECT inet_server_addr(), ssl, pg_is_in_recovery() FROM pg_stat_ssl WHERE pid = pg_backend_pid()');
 }
 
@@ -48,7 +37,7 @@ sub leader_except
 	my ($old) = @_;
 	my ($host) = grep { $_ != $old } @nodes;
 
-	return $hosts->wait_for('there is a leader', sub { run_on($host, 'sleep 0.5; patroni_ctl list -f tsv') =~ /\.([^$old])\tLeader\trunning/ && $1 });
+	return $hosts->wait_for('there is a leader', sub { $hosts->run_on($host, 'sleep 0.5; patroni_ctl list -f tsv') =~ /\.([^$old])\tLeader\trunning/ && $1 });
 }
 
 $hosts->boot($_) for @nodes, $proxy;
@@ -59,9 +48,9 @@ for my $host (2, 3)
 	$hosts->on($host, 'patroni_ctl setup --force');
 }
 $hosts->copy(1, '/etc/patroni_bgw/main.ca.crt', $proxy, '/root');
-soon('the cluster is initialized', qr/^ttl:/m, 1, 'sleep 1; patroni_ctl show-config');
+$hosts->soon('the cluster is initialized', qr/^ttl:/m, 1, 'sleep 1; patroni_ctl show-config');
 # time limits for a busy machine
-configure('ttl=30', 'retry_timeout=10', 'heartbeat_timeout=10s', map { "proxies.pgbouncer.$_" } qw(connect_timeout=5 pause_timeout=60 resume_timeout=600));
+$hosts->configure('ttl=30', 'retry_timeout=10', 'heartbeat_timeout=10s', map { "proxies.pgbouncer.$_" } qw(connect_timeout=5 pause_timeout=60 resume_timeout=600));
 settle('the cluster is healthy');
 
 my $leader = leader_except(0);
@@ -95,7 +84,7 @@ my %refusal = (
 	'remove haproxy 10.0.0.21' => 'has no haproxy',
 );
 
-like(run_on(1, "patroni_ctl proxy $_"), qr/^[12] (?!.*set -eu).*\Q$refusal{$_}/s, "refused, without a script: $_") for sort keys %refusal;
+like($hosts->run_on(1, "patroni_ctl proxy $_"), qr/^[12] (?!.*set -eu).*\Q$refusal{$_}/s, "refused, without a script: $_") for sort keys %refusal;
 is($hosts->on(1, 'patroni_ctl show-config'), $config, 'that has changed nothing');
 
 # --- PgBouncer ---
@@ -103,17 +92,17 @@ is($hosts->on(1, 'patroni_ctl show-config'), $config, 'that has changed nothing'
 my $script = script_of('PgBouncer');
 
 $hosts->on($proxy, 'systemctl start pgbouncer haproxy');
-like(run_on($proxy, 'sh; ls /etc/pgbouncer/patroni*', input => $script =~ s/systemctl --quiet enable.*//sr), qr/No such file/, 'a truncated script does nothing');
+like($hosts->run_on($proxy, 'sh; ls /etc/pgbouncer/patroni*', input => $script =~ s/systemctl --quiet enable.*//sr), qr/No such file/, 'a truncated script does nothing');
 
 my $output = $hosts->on($proxy, 'sh 2>&1', input => $script);
 my $prepared = q{echo 'SELECT 1' > query; for run in 1 2; do PGPASSWORD=secret pgbench -n -M prepared -t 2 -f query -h 10.0.0.21 -p 6432 -U app app; done};
 
 leads_to('PgBouncer', $leader);
-like(run_on($proxy, $prepared), $output =~ /Warning: .*prepared statements/ ? qr/already exists/ : qr/^0 (?!.*ERROR)/s,
+like($hosts->run_on($proxy, $prepared), $output =~ /Warning: .*prepared statements/ ? qr/already exists/ : qr/^0 (?!.*ERROR)/s,
 	'prepared statements work unless the script warns');
-like(run_on($proxy, 'ip address add 10.0.1.21/32 dev eth0; ' . $psql{PgBouncer} =~ s/port=/hostaddr=10.0.1.21 port=/r, input => ''),
+like($hosts->run_on($proxy, 'ip address add 10.0.1.21/32 dev eth0; ' . $psql{PgBouncer} =~ s/port=/hostaddr=10.0.1.21 port=/r, input => ''),
 	qr/login rejected|no authentication method/, 'it rejects a client that pg_hba does not admit');
-like(run_on($proxy, $psql{PgBouncer} =~ s/verify-full/disable/r, input => ''), qr/SSL required/, 'it requires TLS');
+like($hosts->run_on($proxy, $psql{PgBouncer} =~ s/verify-full/disable/r, input => ''), qr/SSL required/, 'it requires TLS');
 
 my ($password) = $script =~ /^"patroni_console" "(\w+)"/m or die "the script has no console password\n";
 
@@ -126,17 +115,17 @@ is($hosts->on($proxy, 'find /etc/pgbouncer -name "patroni*" -perm /077'), '', 'o
 
 $script = script_of('HAProxy');
 $hosts->on($proxy, 'echo "# in use" >> /etc/haproxy/haproxy.cfg');
-like(run_on($proxy, 'sh', input => $script), qr/^1 .*was not written for this cluster/, "an administrator's configuration is not replaced");
-like(run_on($proxy, q{cd /etc/haproxy; rm haproxy.cfg; printf 'global\n maxconn 50\n' > local.cfg; sh}, input => $script),
+like($hosts->run_on($proxy, 'sh', input => $script), qr/^1 .*was not written for this cluster/, "an administrator's configuration is not replaced");
+like($hosts->run_on($proxy, q{cd /etc/haproxy; rm haproxy.cfg; printf 'global\n maxconn 50\n' > local.cfg; sh}, input => $script),
 	qr/^0 .*Warning: when the global maxconn is reached/s, 'a global maxconn causes a warning');
 $hosts->on($proxy, 'sed -i /global/d /etc/haproxy/local.cfg; sh', input => $script);
 for my $host (@nodes)
 {
-	soon("node $host has the new configuration", qr/^0/, $host, 'grep -q haproxy /var/lib/postgresql/*/demo.patroni-config');
+	$hosts->soon("node $host has the new configuration", qr/^0/, $host, 'grep -q haproxy /var/lib/postgresql/*/demo.patroni-config');
 	$hosts->on($host, $page->fetch('A pair of HAProxy hosts', 'patroni_ctl renew'));
 }
 leads_to('HAProxy', $leader);
-soon('the next port leads to a standby', qr/^0 t/, $proxy, $psql{HAProxy} =~ s/5000/5001/r, input => 'SELECT pg_is_in_recovery()');
+$hosts->soon('the next port leads to a standby', qr/^0 t/, $proxy, $psql{HAProxy} =~ s/5000/5001/r, input => 'SELECT pg_is_in_recovery()');
 settle('all members can control both proxies');
 like($hosts->on(2, 'patroni_ctl proxy list -f tsv'), qr/^pgbouncer1\tpgbouncer\t10.0.0.21\t6432\t[\d-]{10}$/m, 'any node lists them');
 like($hosts->on(2, 'patroni_ctl proxy list'), qr{pgbouncer1 .* 10.0.0.0/24,.*\| app }, 'with their networks and databases');
@@ -144,20 +133,20 @@ like($hosts->on(2, 'patroni_ctl proxy list'), qr{pgbouncer1 .* 10.0.0.0/24,.*\| 
 # --- updates that fail ---
 
 $hosts->on($proxy, 'echo "pool_sise = 7" >> /etc/pgbouncer/local.ini; systemctl reload pgbouncer');
-soon('check reports an error in local.ini', qr/^1 .*loaded only a part of its configuration/s, 1, 'patroni_ctl check');
+$hosts->soon('check reports an error in local.ini', qr/^1 .*loaded only a part of its configuration/s, 1, 'patroni_ctl check');
 leads_to('PgBouncer', $leader);
-like(run_on(1, 'patroni_ctl proxy add pgbouncer 10.0.0.21 --databases b > /dev/null'), qr/^0 .*no longer serves "app".* --databases app,b /s,
+like($hosts->run_on(1, 'patroni_ctl proxy add pgbouncer 10.0.0.21 --databases b > /dev/null'), qr/^0 .*no longer serves "app".* --databases app,b /s,
 	'dropping a database causes a warning');
 $script = script_of('PgBouncer');
-like(run_on($proxy, 'sh', input => $script), qr/^1 .*local.ini is invalid.*pool_sise/s, 'the script reports the error in local.ini');
+like($hosts->run_on($proxy, 'sh', input => $script), qr/^1 .*local.ini is invalid.*pool_sise/s, 'the script reports the error in local.ini');
 $hosts->on($proxy, 'cd /etc/pgbouncer; sed -i /pool_sise/d local.ini; mount -t tmpfs -o size=4k full members; echo > members/filler');
-like(run_on($proxy, 'sh', input => $script), qr{^1 .*could not write file /etc/pgbouncer/members/.*Repeat}s, 'and a full disk');
+like($hosts->run_on($proxy, 'sh', input => $script), qr{^1 .*could not write file /etc/pgbouncer/members/.*Repeat}s, 'and a full disk');
 $hosts->on($proxy, 'umount /etc/pgbouncer/members; systemctl reload pgbouncer');
-like(run_on($proxy, 'sh', input => $hosts->on(1, 'patroni_ctl proxy add haproxy 10.0.0.21 --port 6432')),
+like($hosts->run_on($proxy, 'sh', input => $hosts->on(1, 'patroni_ctl proxy add haproxy 10.0.0.21 --port 6432')),
 	qr/^1  Error: haproxy has not loaded the new configuration/, 'and a port that is in use');
 $hosts->on($proxy, 'systemctl restart haproxy');
 leads_to('HAProxy', $leader);
-$output = run_on(1, 'patroni_ctl check');
+$output = $hosts->run_on(1, 'patroni_ctl check');
 like($output, qr/^1 .*$_ on 10.0.0.21 does not use the configuration of the last/s, "check reports the old configuration of $_") for qw(pgbouncer haproxy);
 $hosts->on($proxy, 'sh', input => $_) for $script, $hosts->on(1, 'patroni_ctl proxy add haproxy 10.0.0.21 --port 5000');
 settle('repeating the commands repairs both');
@@ -170,16 +159,16 @@ my $old_serial = $hosts->on($proxy, $serial);
 $hosts->on($proxy, $psql{PgBouncer}, input => 'CREATE TABLE t (i int)');
 $hosts->on($proxy, 'echo "default_pool_size = 7" >> /etc/pgbouncer/local.ini');
 $hosts->on($proxy, "(until [ -e stop ]; do echo 'INSERT INTO t VALUES (1) RETURNING i;'; sleep 0.2; done | $psql{PgBouncer}; echo exit \$?) > written 2>&1 &");
-soon('a client writes', qr/^0 1/, $proxy, 'cat written');
+$hosts->soon('a client writes', qr/^0 1/, $proxy, 'cat written');
 $hosts->on($proxy, 'sh', input => $hosts->on(2, "patroni_ctl proxy add pgbouncer 10.0.0.21 --roles 'app,$odd_role'"));
-soon('an update replaces the certificate', qr/^0 (?!$old_serial)serial/, $proxy, $serial);
-like(run_on($proxy, $psql{PgBouncer} =~ s/secret/odd/r =~ s/ user=app//r . " -U '$odd_role'", input => 'SELECT user'), qr/^0 \Q$odd_role/, 'adds a role');
-like(run_on($proxy, $psql{PgBouncer} =~ s/secret/$password/r =~ s/app user=app/pgbouncer user=patroni_console/r, input => 'SHOW CONFIG'),
+$hosts->soon('an update replaces the certificate', qr/^0 (?!$old_serial)serial/, $proxy, $serial);
+like($hosts->run_on($proxy, $psql{PgBouncer} =~ s/secret/odd/r =~ s/ user=app//r . " -U '$odd_role'", input => 'SELECT user'), qr/^0 \Q$odd_role/, 'adds a role');
+like($hosts->run_on($proxy, $psql{PgBouncer} =~ s/secret/$password/r =~ s/app user=app/pgbouncer user=patroni_console/r, input => 'SHOW CONFIG'),
 	qr/^default_pool_size\|7\|/m, 'and keeps the password and the local settings');
 $leader = $leader % 3 + 1;
 $hosts->on(1, "patroni_ctl switchover --force --candidate 10.0.0.$leader");
 leads_to($_, $leader) for qw(PgBouncer HAProxy);
-soon('the client ends', qr/exit/, $proxy, 'touch stop; cat written');
+$hosts->soon('the client ends', qr/exit/, $proxy, 'touch stop; cat written');
 is($hosts->on($proxy, 'grep -vx 1 written'), 'exit 0', 'it has seen no error');
 settle('the cluster is healthy again');
 
@@ -202,9 +191,9 @@ settle('the cluster is healthy with both proxies');
 
 unlike($hosts->on($proxy, 'sh 2>&1', input => $hosts->on(1, 'patroni_ctl proxy add pgbouncer 10.0.0.21 --pool-mode session')), qr/Warning/,
 	'session pooling needs no warning');
-like(run_on($proxy, $prepared), qr/^0 (?!.*ERROR)/s, 'prepared statements work with it');
+like($hosts->run_on($proxy, $prepared), qr/^0 (?!.*ERROR)/s, 'prepared statements work with it');
 $hosts->on($proxy, "echo 'SELECT 1 \\watch 1' | $psql{PgBouncer} > session 2>&1 &");
-soon('a session is open', qr/^0 1/, $proxy, 'cat session');
+$hosts->soon('a session is open', qr/^0 1/, $proxy, 'cat session');
 $hosts->on(1, 'patroni_ctl switchover --force --candidate 10.0.0.' . ($leader % 3 + 1));
 like($hosts->on($leader, 'journalctl -o cat'), qr/continuing without PgBouncer/, 'a switchover does not wait for it');
 $leader = $leader % 3 + 1;
@@ -226,11 +215,11 @@ is($hosts->on($proxy, $psql{HAProxy}, input => 'SELECT count(*) FROM t'), $hosts
 like($hosts->on($leader, 'patroni_ctl proxy add haproxy 10.0.0.21'), qr/server 10.0.0.$lost /, 'a member that is down is not left out');
 $hosts->on($leader, 'patroni_ctl edit-config --force' . join ' -s proxies.', '', 'hosts.pgbouncer1.servers=null', 'hosts.pgbouncer1.expires=2020-01-01',
 	'hosts.haproxy1.revision=null', 'hosts.haproxy1.aliases=[db.test]', 'pgbouncer.instances.pgbouncer1-1.cacert=/etc/patroni_bgw/main-node.pem');
-soon("members verify PgBouncer's certificate", qr/certificate verify failed/, $leader, 'journalctl');
+$hosts->soon("members verify PgBouncer's certificate", qr/certificate verify failed/, $leader, 'journalctl');
 
-like(run_on($leader, "patroni_ctl proxy add haproxy 10.0.0.$leader > /dev/null"), qr/^0 .*can log in as the superuser/s, 'an HAProxy on a member causes a warning');
+like($hosts->run_on($leader, "patroni_ctl proxy add haproxy 10.0.0.$leader > /dev/null"), qr/^0 .*can log in as the superuser/s, 'an HAProxy on a member causes a warning');
 
-my $report = run_on($leader, 'patroni_ctl check');
+my $report = $hosts->run_on($leader, 'patroni_ctl check');
 
 like($report, qr/does not have the address of member "10.0.0.$leader"\n +patroni_ctl proxy add pgbouncer/, 'check reports a member without a file');
 like($report, qr/valid only until 2020-01-01/, 'a certificate that expires');
@@ -238,7 +227,7 @@ like($report, qr/its certificate is not valid for db.test/, "and a node's certif
 like($report, qr/Warning: haproxy on 10.0.0.21 was configured by an older version/, 'it reports the files of an older version');
 unlike($report, qr/pgbouncer on 10.0.0.21 was configured/, 'and no others');
 like($report, qr/HAProxy has the address of member "10.0.0.$leader"/, 'it reports an HAProxy on a member');
-like(run_on($leader, 'patroni_ctl proxy add haproxy 10.0.0.21'), qr{is_client src 0.0.0.0/0.*still admits clients from any address}s,
+like($hosts->run_on($leader, 'patroni_ctl proxy add haproxy 10.0.0.21'), qr{is_client src 0.0.0.0/0.*still admits clients from any address}s,
 	'the update of an older proxy locks out no client');
 
 $hosts->on($leader, "patroni_ctl proxy remove $_ 10.0.0.21") for qw(pgbouncer haproxy);

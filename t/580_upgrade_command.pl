@@ -13,19 +13,12 @@ my $up = MajorUpgrade->new('up', has_wal_directory => 1);
 my ($cluster, $from, $to) = @{$up}{qw(cluster from to)};
 my $leader = $cluster->leader;
 
-sub run_on
-{
-	my ($node, $program, @words) = @_;
-
-	return join ' ', PatroniCluster::run_command([ $program, '-h', $node->{directory}, '-U', 'postgres', @words ], timeout => 300);
-}
-
 sub inodes
 {
 	return join ' ', map { (stat "$_->{data_directory}/" . $_->sql("SELECT pg_relation_filepath('pgbench_accounts')"))[1] } $cluster->nodes;
 }
 
-like(run_on($leader, qw(pgbench -iq --tablespace=space postgres)), qr/^0 /, 'pgbench has its tables');
+like($cluster->run_on($leader, { timeout => 300 }, qw(pgbench -iq --tablespace=space -U postgres -h), $leader->{sockets}, 'postgres'), qr/^0 /, 'pgbench has its tables');
 $leader->sql(<<'END_OF_TEXT');
 GRANT ALL ON ALL TABLES IN SCHEMA public TO writer;
 CREATE EXTENSION amcheck; CREATE EXTENSION hstore VERSION '1.7';
@@ -173,7 +166,7 @@ for my $node ($cluster->standbys, $leader)
 {
 	$up->wait_until_healthy;
 	$cluster->switch_to($node);
-	like(run_on($node, "$ENV{NEXT_BINDIR}/pg_amcheck", qw(--heapallindexed postgres)), qr/^0 *$/, "$node->{name} passes pg_amcheck");
+	like($cluster->run_on($node, { timeout => 300 }, "$ENV{NEXT_BINDIR}/pg_amcheck", qw(--heapallindexed -U postgres -h), $node->{sockets}, 'postgres'), qr/^0 *$/, "$node->{name} passes pg_amcheck");
 	is($node->sql($contents), $expected, 'has the same data');
 	is($cluster->lost_writes, 0, 'and every acknowledged commit');
 	is($node->sql('INSERT INTO unlogged VALUES (7) RETURNING id'), 7, 'its unlogged table works');

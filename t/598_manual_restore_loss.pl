@@ -43,7 +43,7 @@ sub lose_in_phase
 	unlink map { $hosts->path($lost, "/tmp/$_") } 'waiting', "wait-in-$phase";
 	expect_nodes(grep { $_ != $lost } 1 .. 3);
 	follow($other, 'patroni_ctl restore --cancel');
-	return $lost, $other, join ' ', $hosts->try_on($other, fetch('patroni_ctl restore'));
+	return $lost, $other, $hosts->run_on($other, fetch('patroni_ctl restore'));
 }
 
 sub rejoin

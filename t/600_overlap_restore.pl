@@ -3,7 +3,6 @@
 use strict;
 use warnings;
 
-use Backups qw(ctl);
 use PatroniCluster;
 use Restores qw(backed_up_cluster);
 use Test::More;
@@ -29,7 +28,7 @@ sub begin_restore
 
 sub pause_during_checks
 {
-	like(ctl($one, 'pause'), qr/^0 Success/, 'an operator can pause the cluster during the checks');
+	like($one->ctl('pause'), qr/^0 Success/, 'an operator can pause the cluster during the checks');
 	$two->start;
 	return $cluster->wait_for('the restore waits', sub { record()->{message} =~ /an operator's pause/ }, every_ms => 200);
 }
@@ -41,7 +40,7 @@ for my $words ([ qw(reinit --force), $scope, 'node2' ], [qw(node remove --force 
 	[ qw(restart --rolling --cancel), $scope ], [ qw(store move --force), $two->{yaml} ], [qw(rotate-password --force replication)],
 	[qw(switchover --force)], [qw(stop-cluster --force)])
 {
-	like(ctl($two, @$words), qr/^1 .*A restore is in progress.*restore --cancel/s, "$words->[0] $words->[1] is refused");
+	like($two->ctl(@$words), qr/^1 .*A restore is in progress.*restore --cancel/s, "$words->[0] $words->[1] is refused");
 }
 for my $call ('cancel_rolling_restart()', "reinitialize('node2')", 'switchover()')
 {
@@ -56,19 +55,19 @@ for my $call ([ DELETE => '/rolling_restart' ], [ POST => '/switchover', { leade
 ok(!record()->{cancel}, 'none of them has canceled the restore');
 
 pause_during_checks();
-like(ctl($one, qw(restore --cancel)), qr/^0 /, 'the restore is canceled');
-like(ctl($one, 'restore'), qr/^1 .*was canceled/s, '... and ends');
+like($one->ctl(qw(restore --cancel)), qr/^0 /, 'the restore is canceled');
+like($one->ctl('restore'), qr/^1 .*was canceled/s, '... and ends');
 ok($cluster->key_json('config')->{pause}, '... without ending the pause');
-like(ctl($one, qw(resume --wait)), qr/^0 /, 'the operator ends it');
+like($one->ctl(qw(resume --wait)), qr/^0 /, 'the operator ends it');
 
 begin_restore();
 pause_during_checks();
-like(ctl($one, 'resume'), qr/^0 Success/, '... and resume it');
+like($one->ctl('resume'), qr/^0 Success/, '... and resume it');
 $cluster->wait_for('the restore has paused the cluster', sub { record()->{own_pause} eq 'owned' });
 $two->freeze('supervisor');
-like(ctl($one, 'resume'), qr/^1 .*A restore is in progress/s, 'the pause of the restore cannot be ended');
+like($one->ctl('resume'), qr/^1 .*A restore is in progress/s, 'the pause of the restore cannot be ended');
 $two->thaw;
-like(ctl($one, 'restore'), qr/^0 .*Success/s, 'the restore succeeds');
+like($one->ctl('restore'), qr/^0 .*Success/s, 'the restore succeeds');
 ok(!$cluster->key_json('config')->{pause}, '... and has ended its own pause');
 is($_->sql('TABLE kept'), 42, "$_->{name} has the data") for $one, $two;
 

@@ -6,7 +6,7 @@ use warnings;
 
 use IPC::Run ();
 use PatroniCluster;
-use SetupCluster qw(setup_cluster ctl_on adapt_to_tests join_node);
+use SetupCluster qw(setup_cluster adapt_to_tests join_node);
 use Test::More;
 
 plan skip_all => 'network namespaces cannot be made' unless PatroniCluster::can_cut_networks();
@@ -22,7 +22,7 @@ sub wait_until_healthy
 {
 	my ($count) = @_;
 
-	return $cluster->wait_for("$count members are healthy", sub { ctl_on($first, 'list') =~ /Health: healthy.*$count of $count members/s }, every_ms => 2000, timeout => 300);
+	return $cluster->wait_for("$count members are healthy", sub { $first->ctl('list') =~ /Health: healthy.*$count of $count members/s }, every_ms => 2000, timeout => 300);
 }
 
 # Kill patroni_ctl when it has printed this.
@@ -48,19 +48,19 @@ my $writer = do {
 };
 
 interrupt(qr/step 3 of 3/, @rotate);
-like(ctl_on($first, @$_), qr/^1 .*rotation is unfinished.*rotate-password replication/s, "$_->[0] is refused")
+like($first->ctl(@$_), qr/^1 .*rotation is unfinished.*rotate-password replication/s, "$_->[0] is refused")
   for [qw(restore --latest --force)], [qw(upgrade --to 99 --force)], [ qw(store move --force), $first->{yaml} ];
 
 interrupt(qr/continues if this command/, qw(restart demo --rolling --force));
-like(ctl_on($first, qw(node add), $spare->{host}), qr/^0 /, 'a node is added during the rotation and a rolling restart');
-like(ctl_on($first, qw(restart demo --rolling --force)), qr/^0 .*Success/s, 'the rolling restart succeeds');
-like(ctl_on($first, qw(stop-cluster --force)), qr/^0 /, 'so does a stop');
-like(ctl_on($first, 'start-cluster'), qr/^0 /, 'and a start');
+like($first->ctl(qw(node add), $spare->{host}), qr/^0 /, 'a node is added during the rotation and a rolling restart');
+like($first->ctl(qw(restart demo --rolling --force)), qr/^0 .*Success/s, 'the rolling restart succeeds');
+like($first->ctl(qw(stop-cluster --force)), qr/^0 /, 'so does a stop');
+like($first->ctl('start-cluster'), qr/^0 /, 'and a start');
 like(join_node($first, $spare->{host}, $spare), qr/^0 /, 'the new node joins');
 $spare->start;
 wait_until_healthy(4);
-like(ctl_on($first, qw(node remove --force), $spare->{host}), qr/^0 /, 'and is removed');
-like(ctl_on($first, @rotate), qr/^0 Continuing.*the password is changed/s, 'the rotation completes');
+like($first->ctl(qw(node remove --force), $spare->{host}), qr/^0 /, 'and is removed');
+like($first->ctl(@rotate), qr/^0 Continuing.*the password is changed/s, 'the rotation completes');
 wait_until_healthy(3);
 $writer->wait_for_more(2);
 $writer->stop;

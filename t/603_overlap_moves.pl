@@ -7,7 +7,7 @@ use IPC::Run ();
 use PatroniCluster;
 use Test::More;
 
-my ($witness, $target) = map { PatroniCluster->new($_, members => 0) } qw(witness target);
+my ($witness, $target) = map { PatroniCluster->new($_, commands => { timeout => 300 }, members => 0) } qw(witness target);
 
 $_->start_etcd for $witness, $target;
 
@@ -17,7 +17,7 @@ sub site
 {
 	my ($name, $members) = @_;
 
-	return PatroniCluster->new($name, members => $members, dcs => { ttl => 60, loop_wait => 1, retry_timeout => 20 }, config => sub {
+	return PatroniCluster->new($name, commands => { timeout => 300 }, members => $members, dcs => { ttl => 60, loop_wait => 1, retry_timeout => 20 }, config => sub {
 		my (undef, $config) = @_;
 
 		$config->{multisite} = { name => $name, scope => 'witness', mode => 'manual', ttl => 130, etcd_of($witness) };
@@ -28,8 +28,6 @@ sub site
 my ($cluster, $south) = (site(north => 2), site(south => 1));
 my ($remote) = $south->nodes;
 my ($one, $two) = $cluster->nodes;
-
-sub ctl { my (@words) = @_; return join ' ', $cluster->patroni_ctl({ config => $one->{yaml}, timeout => 300 }, @words); }
 
 sub file_with
 {
@@ -58,8 +56,7 @@ sub reconfigure
 	for my $node ($two, $one)
 	{
 		%{ $node->{config} } = (%{ $node->{config} }, %change);
-		$node->write_config;
-		$node->reload;
+		$node->reconfigure;
 	}
 	return;
 }
@@ -74,9 +71,9 @@ my @move_witness = (qw(site-move-witness --force), file_with('witness', %new_wit
 kill 'QUIT', $two->{supervisor_pid};
 $two->wait_for_exit;
 $one->sql('SELECT patroni.rolling_restart()');
-like(ctl(@$_), qr/^1 .*A rolling restart is in progress.*--cancel/s, "$_->[0] is refused during a rolling restart")
+like($one->ctl(@$_), qr/^1 .*A rolling restart is in progress.*--cancel/s, "$_->[0] is refused during a rolling restart")
   for \@move_store, \@move_witness, [qw(site-switchover --force)], [qw(node remove --force node2)];
-like(ctl(qw(restart --rolling --cancel), $cluster->{scope}), qr/^0 /, 'it is canceled');
+like($one->ctl(qw(restart --rolling --cancel), $cluster->{scope}), qr/^0 /, 'it is canceled');
 $two->start;
 
 for my $case ([ 'witness move', @move_witness ], [ 'DCS move', @move_store ])
@@ -85,9 +82,9 @@ for my $case ([ 'witness move', @move_witness ], [ 'DCS move', @move_store ])
 	my $reason = qr/$name is in progress.*started by process \d+ on/s;
 
 	interrupt(@words);
-	like(ctl('list'), $reason, "the verdict names the $name and its owner");
-	unlike(ctl($_), qr/patroni_ctl resume/, "$_ does not advise a resume") for qw(list check);
-	like(ctl(@$_), qr/^1 .*$reason/s, "$_->[0] is refused") for ['resume'], ['start-cluster'], [qw(edit-config --force -s pause=false)];
+	like($one->ctl('list'), $reason, "the verdict names the $name and its owner");
+	unlike($one->ctl($_), qr/patroni_ctl resume/, "$_ does not advise a resume") for qw(list check);
+	like($one->ctl(@$_), qr/^1 .*$reason/s, "$_->[0] is refused") for ['resume'], ['start-cluster'], [qw(edit-config --force -s pause=false)];
 	like(($one->try_sql("SELECT patroni.$_"))[2], $reason, "so is $_") for 'resume()', q{edit_config('{"pause": "off"}')}, q{replace_config('{"ttl": 60}')};
 	for my $call ([ PATCH => { pause => undef } ], [ PUT => { ttl => 60 } ])
 	{
@@ -95,20 +92,19 @@ for my $case ([ 'witness move', @move_witness ], [ 'DCS move', @move_store ])
 	}
 	is($one->rest('/config', method => 'PATCH', body => { ttl => 61 }, timeout => 60)->{status}, 200, 'other settings can be changed');
 	ok($cluster->key_json('config')->{pause}, 'the cluster is still paused');
-	like(ctl(qw(resume --override)), qr/^0 Success/, 'the move can be abandoned');
-	unlike(ctl('list'), qr/is in progress|Maintenance mode/, '... which ends it and the pause');
+	like($one->ctl(qw(resume --override)), qr/^0 Success/, 'the move can be abandoned');
+	unlike($one->ctl('list'), qr/is in progress|Maintenance mode/, '... which ends it and the pause');
 }
 
 $south->start_etcd;
 $remote->start;
 $remote->wait_for_sql(q{SELECT status = 'streaming' FROM pg_stat_wal_receiver});
-like(ctl('pause'), qr/^0 Success/, 'an operator pauses the cluster');
+like($one->ctl('pause'), qr/^0 Success/, 'an operator pauses the cluster');
 interrupt(@move_witness);
 $remote->{config}{multisite}{etcd3} = $new_witness{multisite}{etcd3};
-$remote->write_config;
-$remote->reload;
+$remote->reconfigure;
 reconfigure(%new_witness);
-like(ctl(@move_witness), qr/^0 .*stays paused.*Success/s, 'an interrupted witness move is continued');
+like($one->ctl(@move_witness), qr/^0 .*stays paused.*Success/s, 'an interrupted witness move is continued');
 ok($cluster->key_json('config')->{pause}, "... and leaves the operator's pause");
 
 my $old = file_with('old');
@@ -116,7 +112,7 @@ my $old = file_with('old');
 interrupt(@move_store);
 reconfigure(etcd_of($target));
 like(join(' ', $cluster->patroni_ctl({ config => $old, timeout => 300 }, @move_store)), qr/^0 .*Success.*it is paused until/s, 'so does a DCS move');
-unlike(ctl('list'), qr/is in progress/, 'it has ended in the new DCS');
+unlike($one->ctl('list'), qr/is in progress/, 'it has ended in the new DCS');
 like(join(' ', $cluster->patroni_ctl({ config => $old }, 'resume')), qr/^1 .*DCS move/s, 'the old DCS stays paused');
 
 done_testing();

@@ -3,7 +3,7 @@
 use strict;
 use warnings;
 
-use Backups qw(ctl small_wal wait_for_backups);
+use Backups qw(small_wal wait_for_backups);
 use PatroniCluster;
 use Test::More;
 
@@ -24,7 +24,7 @@ sub verify_after
 	$node->sql($_) for @statements;
 	my $segment = $node->sql('SELECT pg_walfile_name(pg_switch_wal())');
 	$cluster->wait_for("$segment is archived", sub { $node->sql('SELECT last_archived_wal FROM pg_stat_archiver') ge $segment });
-	return ctl($node, qw(backup verify));
+	return $node->ctl(qw(backup verify));
 }
 
 $cluster->start;
@@ -38,11 +38,11 @@ like(verify_after('ALTER DATABASE template1 SET session_preload_libraries = abse
 is($cluster->key_json('backup')->{notes}{$label}{verify_error}, undef, '... and is not recorded as damage');
 
 # Each of pgBackRest's workers needs three pipes.
-like(ctl($node, qw(edit-config --force --set backup.options.process-max=60)), qr/^0 /, 'pgBackRest gets many workers');
+like($node->ctl(qw(edit-config --force --set backup.options.process-max=60)), qr/^0 /, 'pgBackRest gets many workers');
 like(join(' ', PatroniCluster::run_command([ 'sh', '-c', 'ulimit -Sn 32 && exec "$@"', 'sh', 'patroni_ctl', '-c', $node->{yaml}, qw(backup verify) ])),
 	qr/^1 .*could not check backup .*Too many open files/s, "a limit that this host sets for pgBackRest is named");
 is($cluster->key_json('backup')->{notes}{$label}{verify_error}, undef, '... and is not recorded as damage');
-like(ctl($node, qw(edit-config --force --set backup.options.process-max=1)), qr/^0 /, 'it gets one worker again');
+like($node->ctl(qw(edit-config --force --set backup.options.process-max=1)), qr/^0 /, 'it gets one worker again');
 
 # Somebody frees space while pgBackRest writes the files, or while the server uses them.
 like(verify_after('ALTER DATABASE template1 RESET ALL'), qr/^0 /, 'the backup is intact');
@@ -64,8 +64,8 @@ like(verify_after(q{CREATE COLLATION moved (provider = icu, locale = 'en')},
 		  . q{ = 'da', collversion = '1' WHERE collname = 'moved'}),
 	qr/^1 .*could not check backup \S+ collation "moved"/s, 'an index cannot be checked with another version of its collation');
 is($cluster->key_json('backup')->{notes}{$label}{verify_error}, undef, '... and is not recorded as damaged');
-like(ctl($node, qw(copy create --latest)), qr/^0 .*collation "moved" of database "postgres" .*REINDEX/s, 'a copy of that backup comes with a warning');
-like(ctl($node, qw(copy remove --force)), qr/^0 /, 'the copy is removed');
+like($node->ctl(qw(copy create --latest)), qr/^0 .*collation "moved" of database "postgres" .*REINDEX/s, 'a copy of that backup comes with a warning');
+like($node->ctl(qw(copy remove --force)), qr/^0 /, 'the copy is removed');
 
 like(verify_after('CREATE TABLE broken AS SELECT 1',
 		q{UPDATE pg_class SET relfrozenxid = txid_current()::text::xid WHERE relname = 'broken'}),
@@ -77,9 +77,9 @@ if ($ENV{PATRONI_TEST_LONG})
 	my $repository = quotemeta "$cluster->{base}/repository";
 
 	PatroniCluster::spew($_, 'x' x -s) for glob "$repository/backup/*/latest/bundle/*";
-	like(ctl($node, qw(backup verify)), qr/^1 .*failed verification: pgBackRest failed/s, 'so does a backup with a damaged file');
+	like($node->ctl(qw(backup verify)), qr/^1 .*failed verification: pgBackRest failed/s, 'so does a backup with a damaged file');
 	unlink glob "$repository/archive/*/*/*/*.zst";
-	like(ctl($node, qw(backup verify)), qr/^1 .*failed verification: its WAL segment \w+ is missing/s, '... and one without its WAL');
+	like($node->ctl(qw(backup verify)), qr/^1 .*failed verification: its WAL segment \w+ is missing/s, '... and one without its WAL');
 }
 
 done_testing();

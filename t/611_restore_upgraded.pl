@@ -7,7 +7,6 @@ use warnings;
 use MajorUpgrade;
 use PatroniCluster;
 use Restores qw(time_on);
-use SetupCluster qw(ctl_on);
 use Test::More;
 
 my $up = MajorUpgrade->new('restore');
@@ -46,10 +45,10 @@ else
 	like($up->ctl(qw(upgrade finish --force)), qr/^0 /, '... for good');
 	like($up->ctl(@restore), qr/^1 .*is of PostgreSQL $from, but this member runs $to.*set bin_dir/s, 'restore prints the procedure');
 	$leader = $cluster->leader;
-	like(ctl_on($leader, qw(copy create --name before --bin-dir), "$leader->{directory}/$from/bin"), qr/^0 /, 'a copy finds a restore point of the old version');
-	like(ctl_on($leader, qw(copy restore -d postgres -t dropped)), qr/^0 /, '... and its table is loaded into the new one');
+	like($leader->ctl(qw(copy create --name before --bin-dir), "$leader->{directory}/$from/bin"), qr/^0 /, 'a copy finds a restore point of the old version');
+	like($leader->ctl(qw(copy restore -d postgres -t dropped)), qr/^0 /, '... and its table is loaded into the new one');
 	is($leader->sql('TABLE dropped'), 42, '... with its row');
-	ctl_on($leader, qw(copy remove));
+	$leader->ctl(qw(copy remove));
 	$_->stop for $cluster->standbys, $cluster->leader;
 	for my $node ($cluster->nodes)
 	{

@@ -5,7 +5,7 @@
 use strict;
 use warnings;
 
-use Backups qw(archive_segment ctl labels_in reasons_of small_wal wait_for_backups);
+use Backups qw(archive_segment labels_in reasons_of small_wal wait_for_backups);
 use PatroniCluster;
 use Test::More;
 
@@ -59,15 +59,15 @@ my $copy = new_member('copy');
 $copy->{cluster}->start;
 my $mode = (stat $repository)[2];
 chmod 0555, $repository;
-like(ctl($copy, qw(restore --latest --force)), qr/^0 /, 'a second cluster is restored');
+like($copy->ctl(qw(restore --latest --force)), qr/^0 /, 'a second cluster is restored');
 becomes($copy, 'copy', '... and finds the original running, even without write access');
 chmod $mode, $repository;
 archive_segment($copy);
 ok(!is_archived('00000002'), 'its WAL is released, and is not in the repository');
-like(ctl($copy, qw(backup now)), qr/^1 .*is a copy.*--take-over/s, 'it takes no backup');
-like(ctl($copy, qw(backup enable --force)), qr/^1 .*belongs to the cluster at \S+:$original->{port}/s, '... not even with --force');
+like($copy->ctl(qw(backup now)), qr/^1 .*is a copy.*--take-over/s, 'it takes no backup');
+like($copy->ctl(qw(backup enable --force)), qr/^1 .*belongs to the cluster at \S+:$original->{port}/s, '... not even with --force');
 $cluster->is_soon(sub { reasons_of($copy) }, 'repository_not_owned', '... and its verdict says so');
-like(ctl($copy, 'list'), qr/is isolated.*isolated_from=null/s, '... and names the isolation, and the command that ends it');
+like($copy->ctl('list'), qr/is isolated.*isolated_from=null/s, '... and names the isolation, and the command that ends it');
 is(scalar labels_in($repository, $stanza), 2, 'the backups are unchanged');
 ok(is_archived(archive_segment($original)), 'the original continues to archive');
 $cluster->is_soon(sub { reasons_of($original) }, '', '... without a complaint');
@@ -85,11 +85,11 @@ if ($ENV{PATRONI_TEST_LONG})
 	like(PatroniCluster::slurp($copy->{cluster}->log_beside('enable')), qr/backup \S+F is complete.*^exit code 0$/ms, 'the copy takes over on request, despite a late renewal');
 	ok(is_archived('00000002.history'), '... and archives the history file that it had discarded');
 	ok(!is_archived(archive_segment($original)), 'the former owner stops archiving');
-	like(ctl($original, qw(backup enable --take-over --force)), qr/^0 .*backup \S+F is complete/s, 'it takes the repository back');
-	like(ctl($original, qw(backup list)), qr/timeline 2 and 1 backup that are not in this cluster's history/, '... and reports what the other has left');
+	like($original->ctl(qw(backup enable --take-over --force)), qr/^0 .*backup \S+F is complete/s, 'it takes the repository back');
+	like($original->ctl(qw(backup list)), qr/timeline 2 and 1 backup that are not in this cluster's history/, '... and reports what the other has left');
 	$cluster->is_soon(sub { "@{ owner()->{foreign_timelines} // [] }" }, '2', '... also to a later restore');
 	becomes($copy, 'copy', 'the other is a copy again');
-	like(ctl($copy, qw(backup enable --force --repository), PatroniCluster::make_directory("$cluster->{base}/own")), qr/^0 /, '... and can have its own repository');
+	like($copy->ctl(qw(backup enable --force --repository), PatroniCluster::make_directory("$cluster->{base}/own")), qr/^0 /, '... and can have its own repository');
 	$copy->stop;
 
 	my $snapshot = new_member('snapshot');
@@ -103,8 +103,8 @@ if ($ENV{PATRONI_TEST_LONG})
 
 	my $successor = new_member('successor');
 	$successor->{cluster}->start;
-	like(ctl($successor, qw(restore --latest --force)), qr/^0 /, 'the original is lost and restored');
-	like(ctl($successor, qw(backup now)), qr/^0 /, '... and backups continue');
+	like($successor->ctl(qw(restore --latest --force)), qr/^0 /, 'the original is lost and restored');
+	like($successor->ctl(qw(backup now)), qr/^0 /, '... and backups continue');
 	is($snapshot->{cluster}->key_json('backup')->{role}, 'copy', 'a copy remains one');
 }
 done_testing();

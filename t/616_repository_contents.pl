@@ -3,7 +3,7 @@
 use strict;
 use warnings;
 
-use Backups qw(archive_segment ctl labels_in reasons_of small_wal wait_for_backups);
+use Backups qw(archive_segment labels_in reasons_of small_wal wait_for_backups);
 use PatroniCluster;
 use Test::More;
 
@@ -41,27 +41,27 @@ unlink "$repository/backup/$stanza/patroni_bgw.owner" or die "there is no owner\
 $node->start;
 wait_for_backups($cluster, 2);
 $cluster->is_soon(sub { reasons_of($node) }, 'backup_expiry_held', 'expiry stops at a backup that was found');
-like(ctl($node, qw(backup enable --force --retention 30)), qr/^1 .*invalid value for --retention/s, 'a retention of seconds is refused');
-like(ctl($node, qw(backup enable --force --retention 30d)), qr/^0 .*30 days.*^  $found\nThey are kept/ms, 'enable lists that backup');
+like($node->ctl(qw(backup enable --force --retention 30)), qr/^1 .*invalid value for --retention/s, 'a retention of seconds is refused');
+like($node->ctl(qw(backup enable --force --retention 30d)), qr/^0 .*30 days.*^  $found\nThey are kept/ms, 'enable lists that backup');
 is((labels_in($repository, $stanza))[0], $found, '... and --force does not delete it');
-like(ctl($node, qw(backup enable --force --expire-existing)), qr/^0 .*^  $found\nThey will be DELETED/ms, '--expire-existing lists it too');
+like($node->ctl(qw(backup enable --force --expire-existing)), qr/^0 .*^  $found\nThey will be DELETED/ms, '--expire-existing lists it too');
 ok(!-e "$repository/backup/$stanza/$found", '... and deletes it');
 ok($node->wait_for_log(qr/expired backup $found/), '... which is logged');
 $cluster->is_soon(sub { reasons_of($node) }, '', '... and ends the complaint');
 
 my $mode = (stat $node->{directory})[2];
 chmod 0555, $node->{directory};
-ctl($node, qw(edit-config --force --set backup.retention=9d));
+$node->ctl(qw(edit-config --force --set backup.retention=9d));
 $cluster->is_soon(sub { saved_section()->{retention} }, '9d', 'the record follows the configuration, also in a read-only directory');
 chmod $mode, $node->{directory};
 
 archive_segment($node);
 my $count = labels_in($repository, $stanza);
-like(ctl($node, qw(backup list)), qr/\+\n Restorable: [^\n]*\n Repository.*archiving: ok/s, 'continuous WAL gives one range');
+like($node->ctl(qw(backup list)), qr/\+\n Restorable: [^\n]*\n Repository.*archiving: ok/s, 'continuous WAL gives one range');
 lose_segment();
 wait_for_backups($cluster, $count + 1);
-like(ctl($node, qw(backup list)), qr/\+\n(?: Restorable: [^\n]*\n){2} Repository.*archiving: ok/s, 'a gap causes a backup, which begins a second range');
-my $rows = JSON::PP::decode_json(ctl($node, qw(backup list --format json)) =~ s/^0 //r);
+like($node->ctl(qw(backup list)), qr/\+\n(?: Restorable: [^\n]*\n){2} Repository.*archiving: ok/s, 'a gap causes a backup, which begins a second range');
+my $rows = JSON::PP::decode_json($node->ctl(qw(backup list --format json)) =~ s/^0 //r);
 is($rows->[0]{PostgreSQL}, int($node->sql('SHOW server_version_num') / 10000), 'JSON has the version');
 ok($rows->[0]{'Restorable to'} =~ /^20/ && $rows->[0]{'Restorable to'} lt $rows->[-1]{'Restorable from'}, '... and the ranges');
 
@@ -69,5 +69,5 @@ my $lost = lose_segment();
 ok($cluster->wait_for('the verdict has the gap', sub {
 	grep { $_->{code} eq 'archive_gap' && $_->{message} =~ /$lost/ } @{ $node->rest('/overview')->{json}{health}{reasons} };
 }, every_ms => 500), 'the verdict names a missing segment');
-like(ctl($node, qw(backup list)), qr/archiving: gap/, '... and so does the list');
+like($node->ctl(qw(backup list)), qr/archiving: gap/, '... and so does the list');
 done_testing();

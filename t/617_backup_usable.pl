@@ -6,7 +6,7 @@
 use strict;
 use warnings;
 
-use Backups qw(ctl labels_in small_wal wait_for_backups);
+use Backups qw(labels_in small_wal wait_for_backups);
 use PatroniCluster;
 use Test::More;
 
@@ -23,11 +23,11 @@ my ($node) = $cluster->nodes;
 my $backups = "$repository/backup/$cluster->{scope}";
 
 sub labels { return labels_in($repository, $cluster->{scope}); }
-sub backup { my @options = @_; return ctl($node, qw(backup now), @options) =~ /^0 .*Success: backup (\S+)/s ? $1 : die "a backup has failed\n"; }
-sub edit { my @words = @_; return ctl($node, qw(edit-config --force), @words) =~ /^0 / || die "could not edit @words\n"; }
+sub backup { my @options = @_; return $node->ctl(qw(backup now), @options) =~ /^0 .*Success: backup (\S+)/s ? $1 : die "a backup has failed\n"; }
+sub edit { my @words = @_; return $node->ctl(qw(edit-config --force), @words) =~ /^0 / || die "could not edit @words\n"; }
 
 # Without --force, the command ends after its plan.
-sub plan_for { my @target = @_; return ctl($node, 'restore', @target); }
+sub plan_for { my @target = @_; return $node->ctl('restore', @target); }
 
 sub reason
 {
@@ -41,7 +41,7 @@ sub await_reason { my ($code) = @_; return $cluster->wait_for("the verdict has $
 sub listed
 {
 	my ($label) = @_;
-	my ($row) = grep { $_->{Backup} eq $label } @{ JSON::PP::decode_json(ctl($node, qw(backup list --format json)) =~ s/^0 //r) };
+	my ($row) = grep { $_->{Backup} eq $label } @{ JSON::PP::decode_json($node->ctl(qw(backup list --format json)) =~ s/^0 //r) };
 
 	return $row ? join ' ', $row->{Verified} || '-', $row->{'Restorable to'} ? 'restorable' : 'no range' : 'not listed';
 }
@@ -60,7 +60,7 @@ wait_for_backups($cluster, 1);
 $node->sql($_) for 'CREATE TABLE cold AS SELECT generate_series(1, 5000) g', 'VACUUM FREEZE cold';
 my $good = backup('--full');
 overwrite("$node->{data_directory}/" . $node->sql("SELECT pg_relation_filepath('cold')"), 20_000);
-like(ctl($node, qw(backup now --full)), qr/^1 .*is unusable: it has pages with invalid checksums, read from member "node1"/s, 'a backup with a damaged page is no success');
+like($node->ctl(qw(backup now --full)), qr/^1 .*is unusable: it has pages with invalid checksums, read from member "node1"/s, 'a backup with a damaged page is no success');
 my $damaged = (labels())[-1];
 like(await_reason('backup_unusable'), qr/$damaged is unusable.*a restore is possible up to 20/, 'the verdict says what can still be restored');
 is(listed($damaged), 'failed no range', 'the list promises nothing for that backup');
@@ -68,7 +68,7 @@ is(join(' ', labels()), "$good $damaged", 'the last usable one outlasts the rete
 like(await_reason('backup_expiry_held'), qr/$good, the last usable backup/, '... which is reported');
 like(plan_for('--backup', $damaged), qr/^Backup: +$damaged.*used only because it was named.*"node1"/ms, 'the damaged one can be named');
 like(plan_for(qw(--name point)), qr/^1 .*$damaged is unusable.*--backup/s, 'a restore point, whose name may recur, needs a named backup');
-like(ctl($node, qw(restore --latest --force)), qr/^0 .*^Backup: +$good.*$damaged is unusable/ms, 'a restore skips it');
+like($node->ctl(qw(restore --latest --force)), qr/^0 .*^Backup: +$good.*$damaged is unusable/ms, 'a restore skips it');
 is($node->sql('SELECT count(*) FROM cold'), 5000, '... and has the intact table');
 $cluster->is_soon(sub { scalar grep { $_ eq $good } labels() }, 0, 'after the next usable backup, expiry resumes');
 wait_for_backups($cluster, 1);
@@ -89,15 +89,15 @@ $cluster->is_soon(sub { reason('archive_off') . reason('backup_unusable') }, '',
 if ($ENV{PATRONI_TEST_LONG})
 {
 	$node->sql('ALTER SYSTEM SET archive_mode = off');
-	ctl($node, qw(restart --force), $cluster->{scope});
+	$node->ctl(qw(restart --force), $cluster->{scope});
 	ok(await_reason('archive_off'), 'so is a primary that runs without it');
 	$node->sql('ALTER SYSTEM RESET archive_mode');
-	ctl($node, qw(restart --force), $cluster->{scope});
+	$node->ctl(qw(restart --force), $cluster->{scope});
 	$cluster->is_soon(sub { reason('archive_off') }, '', '... until its next restart');
 
 	$full = backup('--full');
 	truncate "$backups/$full/bundle/1", 100 or die "could not truncate a bundle: $!\n";
-	like(ctl($node, qw(backup verify)), qr{^1 .*failed verification: file "$full/bundle/1" is truncated}s, 'verify finds a truncated file');
+	like($node->ctl(qw(backup verify)), qr{^1 .*failed verification: file "$full/bundle/1" is truncated}s, 'verify finds a truncated file');
 
 	my ($release) = (PatroniCluster::run_command([qw(pgbackrest version)]))[1] =~ /2\.(\d+)/;
 	edit(qw(--set backup.options.repo1-block=true)) if $release >= 46;
@@ -127,7 +127,7 @@ if ($ENV{PATRONI_TEST_LONG})
 	$full = wait_for_backups($cluster, scalar labels())->{backups}[-1]{label};
 	$incremental = backup();
 	overwrite("$backups/$full/bundle/1", 100);
-	like(ctl($node, qw(backup verify)), qr/^1 .*$incremental failed verification: pgBackRest failed/s, 'only a verification finds wrong contents');
+	like($node->ctl(qw(backup verify)), qr/^1 .*$incremental failed verification: pgBackRest failed/s, 'only a verification finds wrong contents');
 	like(plan_for('--latest'), qr/$full is unusable: it failed verification/, '... and a restore knows its result, also for the backup that has the file');
 	await_reason('backup_unusable');
 	edit(qw(--set backup.options.repo1-retention-full=1));

@@ -3,7 +3,7 @@
 use strict;
 use warnings;
 
-use Backups qw(ctl labels_in small_wal wait_for_backups);
+use Backups qw(labels_in small_wal wait_for_backups);
 use File::Path qw(remove_tree);
 use PatroniCluster;
 use Test::More;
@@ -19,7 +19,7 @@ my $cluster = PatroniCluster->new('recovery', members => 2, dcs => { LONG_LEASE 
 my ($one, $two) = $cluster->nodes;
 my ($base, $stanza) = @{$cluster}{qw(base scope)};
 
-sub backup { my ($node) = @_; return ctl($node, qw(backup now --full)) =~ /^0 .*Success: backup (\S+)/s ? $1 : die "a backup has failed\n"; }
+sub backup { my ($node) = @_; return $node->ctl(qw(backup now --full)) =~ /^0 .*Success: backup (\S+)/s ? $1 : die "a backup has failed\n"; }
 sub as_owner { my @words = @_; my ($status, @said) = PatroniCluster::run_command([ PatroniCluster::as_user(), @words ]); return $status == 0 || die "@said\n"; }
 sub codes { my ($node) = @_; return join ' ', map { $_->{code} } @{ $node->rest('/overview')->{json}{health}{reasons} // [] }; }
 
@@ -80,6 +80,6 @@ $cluster->wait_for('the member keeps its WAL', sub {
 	$two->sql("SELECT pg_switch_wal() FROM pg_logical_emit_message(false, 'test', '')");
 	return $cluster->key_json('members/node2')->{archive_failing} && codes($two) =~ /repository_not_owned/;
 }, every_ms => 1000);
-unlike(ctl($two, 'check'), qr/cannot archive|archiving fails/, 'the wait for the former owner is not also reported as a failure of archiving');
-like(ctl($two, qw(backup enable --take-over --force)), qr/^0 .*backup \S+F is complete/s, 'a cluster of the former version can take the repository over');
+unlike($two->ctl('check'), qr/cannot archive|archiving fails/, 'the wait for the former owner is not also reported as a failure of archiving');
+like($two->ctl(qw(backup enable --take-over --force)), qr/^0 .*backup \S+F is complete/s, 'a cluster of the former version can take the repository over');
 done_testing();

@@ -4,7 +4,7 @@
 use strict;
 use warnings;
 
-use Backups qw(ctl small_wal wait_for_backups);
+use Backups qw(small_wal wait_for_backups);
 use JSON::PP qw(encode_json);
 use PatroniCluster;
 use POSIX qw(mkfifo);
@@ -70,19 +70,19 @@ $one->stop;
 archive_rows($two);
 $two->kill9;
 $cluster->wait_for('the leader key is gone', sub { !defined $cluster->key('leader') });
-ctl($one, qw(edit-config --force --set maximum_lag_on_failover=1000 --set ttl=120));
+$one->ctl(qw(edit-config --force --set maximum_lag_on_failover=1000 --set ttl=120));
 move($repository, "$repository.away");
 my $offset = $one->log_size;
 $one->start;
 $one->wait_for_log(qr/(?:ERROR: \[103\].*){3}/s, $offset);
-like(ctl($one, 'explain'), qr/is replaying the archive/, 'an error of the repository is not the end of the archive, and explain shows the wait');
+like($one->ctl('explain'), qr/is replaying the archive/, 'an error of the repository is not the end of the archive, and explain shows the wait');
 $cluster->put_key('failover', '{"member":"node1"}');
 $offset = $one->log_size;
 $one->wait_for_log(qr/(?:ERROR: \[103\].*){3}/s, $offset);
 move("$repository.away", $repository);
 $cluster->wait_for_leader(is => $one);
 is($one->sql('SELECT count(*) FROM t'), 6, 'the candidate of a manual failover has the archived rows too');
-ctl($one, qw(edit-config --force --set maximum_lag_on_failover=1000000000 --set ttl=10));
+$one->ctl(qw(edit-config --force --set maximum_lag_on_failover=1000000000 --set ttl=10));
 rejoin($two);
 
 # Opening a FIFO blocks, like a dead NFS server.

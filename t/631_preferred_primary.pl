@@ -4,7 +4,6 @@
 use strict;
 use warnings;
 
-use Backups qw(ctl);
 use POSIX qw(strftime);
 use PatroniCluster;
 use Test::More;
@@ -28,11 +27,11 @@ sub prefer
 my (undef, undef, $error) = $first->try_sql(q{SELECT patroni.edit_config('{"preferred_primary": {"window": "2-4"}}')});
 like($error, qr/preferred_primary.window.*"2-4" is not a time window/, 'an invalid window is refused');
 
-ctl($first, qw(edit-config --force --set preferred_primary.member=nobody));
-like(ctl($first, 'check'), qr/preferred primary is down, or no member/, 'check notes a name that no member has');
+$first->ctl(qw(edit-config --force --set preferred_primary.member=nobody));
+like($first->ctl('check'), qr/preferred primary is down, or no member/, 'check notes a name that no member has');
 
 prefer(2, 3);
-unlike(ctl($first, 'check'), qr/preferred primary/, '... but not that of a member');
+unlike($first->ctl('check'), qr/preferred primary/, '... but not that of a member');
 $first->wait_for_log(qr/not switching over to the preferred primary "$preferred->{name}": the time is outside the window/);
 is($cluster->key('leader'), $first->{name}, 'outside the window the leader stays');
 

@@ -39,12 +39,10 @@ is_healthy('... until a client is admitted');
 
 my $hba = $leader->{config}{postgresql}{pg_hba};
 unshift @$hba, 'local all writer reject';
-$leader->write_config;
-$leader->reload;
+$leader->reconfigure;
 like(finding_of_clients('clients_rejected'), qr/pg_hba.conf/, 'a pg_hba.conf that admits no client is a reason');
 shift @$hba;
-$leader->write_config;
-$leader->reload;
+$leader->reconfigure;
 is_healthy('... until it is corrected');
 is($cluster->leader, $leader, 'neither causes a failover');
 

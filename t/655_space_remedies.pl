@@ -14,8 +14,7 @@ my ($standby) = $cluster->standbys;
 my $has_feed = q{SELECT count(*) = 1 FROM pg_replication_slots WHERE slot_name = 'feed' AND NOT temporary AND restart_lsn IS NOT NULL};
 my $write = 'INSERT INTO filler DEFAULT VALUES';
 
-sub error_of { my ($sql, %option) = @_; return ($leader->try_sql($sql, %option))[2]; }
-sub accepts_writes { return $cluster->wait_for('writes are accepted', sub { error_of($write) eq '' }, every_ms => 200); }
+sub accepts_writes { return $cluster->wait_for('writes are accepted', sub { $leader->error_of($write) eq '' }, every_ms => 200); }
 
 # So many megabytes of rows, after a pause for each tenth.
 sub rows
@@ -25,7 +24,7 @@ sub rows
 	return "SELECT repeat('x', 100000) AS x, pg_sleep($seconds) FROM generate_series(1, 10 * $mb)";
 }
 
-sub report { my ($mb) = @_; return error_of('WITH r AS MATERIALIZED (' . rows($mb, 0.01) . ') SELECT count(x) FROM r'); }
+sub report { my ($mb) = @_; return $leader->error_of('WITH r AS MATERIALIZED (' . rows($mb, 0.01) . ') SELECT count(x) FROM r'); }
 
 $cluster->edit_config({ slots => { feed => { type => 'logical', database => 'postgres', plugin => 'pgoutput' } } });
 $standby->wait_for_sql($has_feed);
@@ -54,13 +53,13 @@ is(report(SmallDisks::free_mb($leader) - 4), '', 'a report that fits succeeds');
 like(report(100), qr/53100: canceling statement because a volume/, 'one that does not is canceled');
 accepts_writes();
 
-like(error_of('INSERT INTO staging SELECT x FROM (' . rows(100, 0.04) . ') AS s'), qr/53100: canceling statement/, 'so is a running load into an unlogged table');
+like($leader->error_of('INSERT INTO staging SELECT x FROM (' . rows(100, 0.04) . ') AS s'), qr/53100: canceling statement/, 'so is a running load into an unlogged table');
 $cluster->wait_for('the verdict names those tables', sub { ($leader->findings->{disk_full} // '') =~ /unlogged and temporary tables use/ }, every_ms => 200);
-like(error_of($_), qr/53100: cannot write/, "rejected: $_")
+like($leader->error_of($_), qr/53100: cannot write/, "rejected: $_")
   for "INSERT INTO staging VALUES ('x')", 'VACUUM FULL filler', 'REINDEX TABLE staging', 'EXPLAIN ANALYZE CREATE TABLE other AS SELECT 1',
   "DROP TABLE IF EXISTS absent\\; $write", 'GRANT ALL ON filler TO app';
-like(error_of('SET patroni.ignore_disk_full = on', user => 'app'), qr/permission denied/, 'only a superuser has the override');
-is(error_of($_), '', "accepted: $_")
+like($leader->error_of('SET patroni.ignore_disk_full = on', user => 'app'), qr/permission denied/, 'only a superuser has the override');
+is($leader->error_of($_), '', "accepted: $_")
   for "SET patroni.ignore_disk_full = on; $write", 'ALTER ROLE app NOLOGIN', 'ALTER TABLE parent DETACH PARTITION part', 'DROP TABLE part',
   'ALTER EVENT TRIGGER audit DISABLE', 'VACUUM filler', 'TRUNCATE staging';
 accepts_writes();
@@ -71,7 +70,7 @@ unlike($_->log_text, qr/discarding|PANIC/, "$_->{name} has neither discarded WAL
 
 $cluster->edit_config({ disk => { prefer_writes => JSON::PP::false, max_retained_wal => '25MB' } });
 $leader->wait_for_finding('wal_kept');
-like(error_of($write), qr/53100/, 'at a limit in bytes, writes are rejected');
+like($leader->error_of($write), qr/53100/, 'at a limit in bytes, writes are rejected');
 $cluster->edit_config({ disk => { prefer_writes => JSON::PP::true, max_retained_wal => '25MB' } });
 $leader->wait_for_log(qr/discarding the WAL that was retained for slot "feed"/);
 accepts_writes();

@@ -69,8 +69,7 @@ $one->start;
 is(event_to('healthy', $two)->{from}, 'degraded', 'so is the recovery');
 
 $two->{config}{postgresql}{event_command} = "$base/missing --now";
-$two->write_config;
-$two->reload;
+$two->reconfigure;
 ok($two->wait_for_log(qr/event_command cannot run: ".*missing" is not an executable/), 'a wrong program is reported before it is needed');
 
 done_testing();

@@ -13,8 +13,7 @@ my $cluster = SmallDisks::start('alone', members => 1, archive_mode => 'always',
 my $node = $cluster->leader;
 my $write = 'INSERT INTO filler DEFAULT VALUES';
 
-sub error_of { my ($sql) = @_; return ($node->try_sql($sql))[2]; }
-sub accepts_writes { return $cluster->wait_for('writes are accepted', sub { error_of($write) eq '' }, every_ms => 200); }
+sub accepts_writes { return $cluster->wait_for('writes are accepted', sub { $node->error_of($write) eq '' }, every_ms => 200); }
 
 sub crash
 {
@@ -22,7 +21,7 @@ sub crash
 
 	$node->kill9_part('postmaster');
 	return $cluster->wait_for('the server starts again, and opens its fence',
-		sub { ($node->postmaster_pid // $postmaster) != $postmaster && error_of('SELECT pg_current_xact_id()') eq '' }, every_ms => 200);
+		sub { ($node->postmaster_pid // $postmaster) != $postmaster && $node->error_of('SELECT pg_current_xact_id()') eq '' }, every_ms => 200);
 }
 
 # Another file takes all that df shows as free, except for so many megabytes.
@@ -42,7 +41,7 @@ sub fill_table
 
 	$node->sql('CREATE TABLE large (x text); ALTER TABLE large ALTER x SET STORAGE EXTERNAL');
 	leave($mb);
-	return error_of("INSERT INTO large VALUES (repeat('x', 200000)); SELECT pg_sleep(0.1);\n" x 300);
+	return $node->error_of("INSERT INTO large VALUES (repeat('x', 200000)); SELECT pg_sleep(0.1);\n" x 300);
 }
 
 SmallDisks::stop_archive($cluster);
@@ -65,7 +64,7 @@ my $offset = $node->log_size;
 sub await_log { my ($text) = @_; return qq{timeout 60 sh -c "until tail -c +$offset $node->{log} | grep -q '$text'; do sleep 0.2; done"}; }
 
 my $rows = q{SELECT repeat('x', 100000), pg_sleep(0) FROM generate_series(1, 60)};
-like(error_of(<<"END"), qr/53100: terminating connection because a volume/, 'a session that keeps its temporary files is terminated');
+like($node->error_of(<<"END"), qr/53100: terminating connection because a volume/, 'a session that keeps its temporary files is terminated');
 SET work_mem = '64kB';
 DECLARE kept CURSOR WITH HOLD FOR $rows;
 \\! kill -STOP $holder; dd if=/dev/zero of=$node->{directory}/small/last bs=4k 2> /dev/null
@@ -79,16 +78,16 @@ SmallDisks::write_wal($node, 10);
 $node->sql('CHECKPOINT');
 cmp_ok($node->sql('SELECT count(*) FROM pg_ls_waldir() WHERE name > pg_walfile_name(pg_current_wal_lsn())'), '>', 2, 'there are recycled segments');
 like(fill_table(4), qr/53100/, 'a table that fills the volume is stopped nevertheless');
-is(error_of('CHECKPOINT'), '', '... and a checkpoint succeeds');
+is($node->error_of('CHECKPOINT'), '', '... and a checkpoint succeeds');
 unlike($node->log_text, qr/PANIC/, '... without a crash');
 
 $cluster->wait_for('other files take the first half of the reserve', sub {
 	leave(0);
-	return error_of('CHECKPOINT') ne '';
+	return $node->error_of('CHECKPOINT') ne '';
 }, every_ms => 200);
 $node->wait_for_log(qr/PANIC.*No space left/);
-$cluster->wait_for('the server starts again, and opens its fence', sub { error_of('SELECT pg_current_xact_id()') eq '' }, every_ms => 200);
-is(error_of('DROP TABLE large'), '', 'after a crash for lack of space, the server starts and accepts DROP');
+$cluster->wait_for('the server starts again, and opens its fence', sub { $node->error_of('SELECT pg_current_xact_id()') eq '' }, every_ms => 200);
+is($node->error_of('DROP TABLE large'), '', 'after a crash for lack of space, the server starts and accepts DROP');
 $node->stop;
 
 $cluster = SmallDisks::start('apart', members => 1, has_wal_elsewhere => 1);
@@ -100,7 +99,7 @@ like($node->wait_for_finding('disk_full'), qr/has a full data volume/, '... and 
 # VACUUM gets a transaction ID to truncate a table.  A reader makes that last for seconds.
 $cluster->run_beside('reader', [ 'psql', '-X', '-h', $cluster->{sockets}, '-p', $node->{port}, qw(-U postgres -c), 'SELECT count(*), pg_sleep(600) FROM emptied' ]);
 $node->wait_for_sql(q{SELECT count(*) = 1 FROM pg_stat_activity WHERE wait_event = 'PgSleep'});
-is(error_of('VACUUM emptied'), '', '... a VACUUM that truncates is not canceled');
+is($node->error_of('VACUUM emptied'), '', '... a VACUUM that truncates is not canceled');
 $node->sql('CHECKPOINT; DROP TABLE large');
 ok(accepts_writes(), '... and recovers');
 

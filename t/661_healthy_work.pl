@@ -19,7 +19,7 @@ plan skip_all => 'release 1.3.0 was not built' unless use_old_release('1.3.0');
 
 use constant LONG_WAIT_S => 70;    # longer than any user timeout of an earlier version
 
-my $hosts = Hosts->new;
+my $hosts = Hosts->new(pause_s => 0.5);
 my @nodes = (1, 2, 3);
 my ($proxy, $app) = (21, 50);
 my $bin = 'PGPASSWORD=secret /usr/lib/postgresql/' . Hosts::major() . '/bin';
@@ -28,22 +28,12 @@ my $api = q{perl -MIO::Socket::UNIX -e '$s = IO::Socket::UNIX->new("/var/lib/hap
 my $where = 'SELECT inet_server_addr()';
 my ($leader, %route);
 
-sub run_on { my (@arguments) = @_; return join ' ', $hosts->try_on(@arguments); }
-sub sql { my ($host, $text) = @_; return $hosts->on($host, 'cd /; runuser -u postgres -- psql -XAtq -v ON_ERROR_STOP=1 app', input => $text); }
-sub configure { my (@pairs) = @_; return $hosts->on(1, join ' -s ', 'patroni_ctl edit-config --force', @pairs); }
 sub dsn { my ($options) = @_; return $hosts->on(1, "patroni_ctl dsn --driver libpq $options"); }
 sub standbys { return grep { $_ != $leader } @nodes; }
 
-sub soon
-{
-	my ($what, $pattern, $host, $command) = @_;
-
-	return ok($hosts->wait_for($what, sub { my ($seen) = @_; (${$seen} = run_on($host, "sleep 0.5; $command")) =~ $pattern }), $what);
-}
-
 sub settle
 {
-	soon('the cluster is healthy', qr/(?:(?:Sync|Quorum) Standby.*){2}Health: healthy/s, 1, 'sleep 1; patroni_ctl list');
+	$hosts->soon('the cluster is healthy', qr/(?:(?:Sync|Quorum) Standby.*){2}Health: healthy/s, 1, 'sleep 1; patroni_ctl list');
 	($leader) = $hosts->on(1, 'patroni_ctl list -f tsv') =~ /\.(\d)\tLeader/;
 	return;
 }
@@ -52,7 +42,7 @@ sub backends
 {
 	my ($count, $condition) = @_;
 
-	return $hosts->wait_for("$count backends have $condition", sub { sql($leader, "SELECT count(*) FROM pg_stat_activity WHERE $condition") == $count });
+	return $hosts->wait_for("$count backends have $condition", sub { $hosts->sql($leader, "SELECT count(*) FROM pg_stat_activity WHERE $condition", database => 'app') == $count });
 }
 
 # Run a command on the application's host.  result() waits for its output and exit status.
@@ -75,7 +65,7 @@ sub open_session
 	my ($name, $string, $gate) = @_;
 
 	start($name, "{ echo '$where;'; $gate; echo 'SELECT 2;'; } | $psql '$string'");
-	return $hosts->wait_for("session $name is open", sub { my ($seen) = @_; (${$seen} = run_on($app, "cat $name")) =~ /^0 10.0.0.(\d)/ && $1 });
+	return $hosts->wait_for("session $name is open", sub { my ($seen) = @_; (${$seen} = $hosts->run_on($app, "cat $name")) =~ /^0 10.0.0.(\d)/ && $1 });
 }
 
 sub survived { my ($name, $what) = @_; return like(result($name), qr/^10.0.0.\d 2 exit 0$/, $what); }
@@ -91,9 +81,9 @@ sub admit
 {
 	my (@addresses) = @_;
 
-	configure(q{'postgresql.pg_hba_shared=[} . join(', ', map { qq{"hostssl all all $_ scram-sha-256"} } @addresses) . q{]'});
+	$hosts->configure(q{'postgresql.pg_hba_shared=[} . join(', ', map { qq{"hostssl all all $_ scram-sha-256"} } @addresses) . q{]'});
 	return $hosts->wait_for("pg_hba admits @addresses", sub {
-		sql($leader, q{SELECT string_agg(address, ' ') FROM pg_hba_file_rules WHERE database = '{all}' AND type = 'hostssl' AND auth_method <> 'reject'})
+		$hosts->sql($leader, q{SELECT string_agg(address, ' ') FROM pg_hba_file_rules WHERE database = '{all}' AND type = 'hostssl' AND auth_method <> 'reject'}, database => 'app')
 		  eq join ' ', map { s{/.*}{}r } @addresses;
 	});
 }
@@ -102,11 +92,8 @@ sub admit
 sub add_proxy
 {
 	my ($type, $host, $options) = @_;
-	my ($status, $script, $messages) = $hosts->try_on(1, "patroni_ctl proxy add $type 10.0.0.$host $options");
 
-	$hosts->give_up("could not add $type: $messages") if $status != 0;
-	$hosts->on($host, 'sh', input => $script);
-	return $messages;
+	return $hosts->add_proxy(1, "patroni_ctl proxy add $type 10.0.0.$host $options", $host);
 }
 
 system('cp', '-r', programs_of('old'), "$hosts->{directory}/image/usr/old") == 0 or die "could not copy the old release\n";
@@ -120,14 +107,14 @@ for my $host (2, 3)
 	$hosts->on($host, 'patroni_ctl setup --force');
 }
 $hosts->copy(1, '/etc/patroni_bgw/main.ca.crt', $app, '/etc/patroni_bgw');
-soon('the cluster is initialized', qr/^ttl:/m, 1, 'sleep 1; patroni_ctl show-config');
+$hosts->soon('the cluster is initialized', qr/^ttl:/m, 1, 'sleep 1; patroni_ctl show-config');
 # time limits for a busy machine
-configure('ttl=30', 'retry_timeout=10', 'heartbeat_timeout=10s', map { "proxies.pgbouncer.$_" } qw(connect_timeout=5 pause_timeout=60 resume_timeout=600));
-configure('postgresql.parameters.hot_standby_feedback=on');
+$hosts->configure('ttl=30', 'retry_timeout=10', 'heartbeat_timeout=10s', map { "proxies.pgbouncer.$_" } qw(connect_timeout=5 pause_timeout=60 resume_timeout=600));
+$hosts->configure('postgresql.parameters.hot_standby_feedback=on');
 settle();
 $hosts->on($leader, 'cd /; runuser -u postgres -- psql -Xq -v ON_ERROR_STOP=1', input => "CREATE USER app PASSWORD 'secret'; CREATE DATABASE app OWNER app;");
-sql($leader, q{SET ROLE app; CREATE TABLE doc (x text); CREATE TABLE load (id text UNIQUE, x text);
-	CREATE TABLE big AS SELECT repeat('x', 100000) FROM generate_series(1, 300)});
+$hosts->sql($leader, q{SET ROLE app; CREATE TABLE doc (x text); CREATE TABLE load (id text UNIQUE, x text);
+	CREATE TABLE big AS SELECT repeat('x', 100000) FROM generate_series(1, 300)}, database => 'app');
 
 # --- pg_hba admits only the proxy ---
 
@@ -141,12 +128,12 @@ for my $type (qw(haproxy pgbouncer))
 }
 for my $host (@nodes)
 {
-	soon("node $host has the new configuration", qr/^0/, $host, 'grep -q haproxy /var/lib/postgresql/*/demo.patroni-config');
+	$hosts->soon("node $host has the new configuration", qr/^0/, $host, 'grep -q haproxy /var/lib/postgresql/*/demo.patroni-config');
 	$hosts->on($host, 'patroni_ctl renew-certificate');
 }
-soon("a client connects through $_", qr/^0 10.0.0.$leader/, $app, "$psql '$route{$_}' -c '$where'") for sort keys %route;
+$hosts->soon("a client connects through $_", qr/^0 10.0.0.$leader/, $app, "$psql '$route{$_}' -c '$where'") for sort keys %route;
 
-sub networks { my ($options) = @_; return run_on(1, "patroni_ctl proxy add haproxy 10.0.0.31 $options > /dev/null"); }
+sub networks { my ($options) = @_; return $hosts->run_on(1, "patroni_ctl proxy add haproxy 10.0.0.31 $options > /dev/null"); }
 sub forget { return $hosts->on(1, 'patroni_ctl proxy remove haproxy 10.0.0.31'); }
 
 admit('10.0.0.31/32', '10.0.0.32/32');
@@ -165,12 +152,12 @@ admit('10.0.0.0/26');
 
 $hosts->on($proxy, 'sh', input => $hosts->on(1, "/usr/old/patroni_ctl proxy add haproxy 10.0.0.$proxy"));
 
-my $report = run_on(1, 'patroni_ctl check');
+my $report = $hosts->run_on(1, 'patroni_ctl check');
 
 like($report, qr/haproxy on 10.0.0.$proxy was configured by an older version: it admits clients from any/, 'check recognizes the files of version 1.3');
 unlike($report, qr/does not use the configuration/, 'and does not compare their certificate with an earlier one');
 add_proxy('haproxy', $proxy, '');
-unlike(run_on(1, 'patroni_ctl check'), qr/older version|does not use/, 'repeating the command updates them');
+unlike($hosts->run_on(1, 'patroni_ctl check'), qr/older version|does not use/, 'repeating the command updates them');
 
 # --- work that waits ---
 
@@ -215,7 +202,7 @@ sub start_insert
 
 sub insert_is_blocked
 {
-	return soon('the client waits for PgBouncer to read', qr/^0 .*persist/s, $app, 'ss -Hnto dport = :6432 | grep persist && sleep 5');
+	return $hosts->soon('the client waits for PgBouncer to read', qr/^0 .*persist/s, $app, 'ss -Hnto dport = :6432 | grep persist && sleep 5');
 }
 
 for my $name (grep { $_ ne 'pgbouncer' } @routes)
@@ -224,24 +211,24 @@ for my $name (grep { $_ ne 'pgbouncer' } @routes)
 	is(result("insert_$name"), '1 1000000 exit 0', "$name: an INSERT of 1 MB succeeds");
 }
 $hosts->on($proxy, 'echo "default_pool_size = 1" >> /etc/pgbouncer/local.ini; systemctl restart pgbouncer');
-soon('PgBouncer has a pool of one connection', qr/^0 10/, $app, "$psql '$route{pgbouncer}' -c '$where'");
+$hosts->soon('PgBouncer has a pool of one connection', qr/^0 10/, $app, "$psql '$route{pgbouncer}' -c '$where'");
 for my $event (qw(busy switchover))
 {
 	start_insert("insert_$event", $route{pgbouncer}, gate("send_$event"));
-	soon('the client is connected', qr/^0 1/, $app, "cat insert_$event");
+	$hosts->soon('the client is connected', qr/^0 1/, $app, "cat insert_$event");
 	start("holder_$event", "{ echo 'BEGIN;'; " . gate($event) . "; echo 'COMMIT;'; } | $psql '$route{pgbouncer}'");
 	backends(1, q{state = 'idle in transaction'});
 	if ($event eq 'switchover')
 	{
 		$hosts->on(1, 'patroni_ctl switchover --force --candidate 10.0.0.' . (standbys())[0] . ' > switchover 2>&1 < /dev/null &');
-		soon('PgBouncer is being paused', qr/PAUSE 'app'/, $proxy, 'journalctl -u pgbouncer');
+		$hosts->soon('PgBouncer is being paused', qr/PAUSE 'app'/, $proxy, 'journalctl -u pgbouncer');
 	}
 	release("send_$event");
 	insert_is_blocked();
 	release($event);
 	is(result("insert_$event"), '1 1000000 exit 0', "pgbouncer, $event: an INSERT of 1 MB waits and succeeds");
 }
-soon('the switchover succeeds', qr/Successfully/, 1, 'cat switchover');
+$hosts->soon('the switchover succeeds', qr/Successfully/, 1, 'cat switchover');
 settle();
 
 # --- the lease lapses, and the primary stays ---
@@ -281,15 +268,15 @@ sub reads_from
 	my ($what, @expected) = @_;
 	my $addresses = join ' ', map { "10.0.0.$_" } @expected;
 
-	return soon($what, qr/^0 $addresses $/, $app, $reached);
+	return $hosts->soon($what, qr/^0 $addresses $/, $app, $reached);
 }
 
 sub fall_behind
 {
 	my ($host) = @_;
 
-	sql($host, 'SELECT pg_wal_replay_pause()');
-	return sql($leader, q{SELECT pg_logical_emit_message(true, 'filler', repeat('x', 3000000))});
+	$hosts->sql($host, 'SELECT pg_wal_replay_pause()', database => 'app');
+	return $hosts->sql($leader, q{SELECT pg_logical_emit_message(true, 'filler', repeat('x', 3000000))}, database => 'app');
 }
 
 add_proxy('haproxy', $app, '--max-lag 1MB');
@@ -307,15 +294,15 @@ like(add_proxy('haproxy', $app, ''), qr/whatever their lag/, 'an existing proxy 
 reads_from('it leads to lagging standbys', $one, $two);
 add_proxy('haproxy', $app, '--max-lag 1MB');
 reads_from('until it has the option', $leader);
-sql($two, 'SELECT pg_wal_replay_resume()');
+$hosts->sql($two, 'SELECT pg_wal_replay_resume()', database => 'app');
 like($hosts->on($app, "until $api show stat | grep '^replicas,10.0.0.$two,' | grep -E ',(UP|DOWN [2-9]/)'; do sleep 0.2; done"), qr{,DOWN \d/10,},
 	'a standby that has caught up must pass several checks');
-sql($one, 'SELECT pg_wal_replay_resume()');
+$hosts->sql($one, 'SELECT pg_wal_replay_resume()', database => 'app');
 reads_from('both return', $one, $two);
 
 add_proxy('haproxy', $app, '--max-lag 1GB');
 $hosts->on_network(drop_command("ip saddr 10.0.0.$one tcp dport 5432"));
-sql($one, 'SELECT pg_terminate_backend(pid) FROM pg_stat_wal_receiver');
+$hosts->sql($one, 'SELECT pg_terminate_backend(pid) FROM pg_stat_wal_receiver', database => 'app');
 reads_from('a standby that does not stream is left out, whatever its lag', $two);
 $hosts->on_network('nft flush ruleset');
 settle();
@@ -332,7 +319,7 @@ isnt($leader, $former, 'the next connection writes on the successor');
 my ($survivor) = grep { $_ != $former } standbys();
 
 $hosts->power_off($leader);
-sql($survivor, 'SELECT pg_terminate_backend(pid) FROM pg_stat_wal_receiver');
+$hosts->sql($survivor, 'SELECT pg_terminate_backend(pid) FROM pg_stat_wal_receiver', database => 'app');
 sleep 10;    # longer than the checks need to exclude a standby
 reads_from('without any primary, the last standby still serves reads', $survivor);
 

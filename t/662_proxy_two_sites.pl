@@ -14,30 +14,18 @@ my $obstacle = Hosts::obstacle();
 plan skip_all => "the proxies need hosts with systemd: $obstacle" if $obstacle;
 plan skip_all => 'HAProxy or PgBouncer is not installed' unless Proxies::are_installed();
 
-my $hosts = Hosts->new;
+my $hosts = Hosts->new(pause_s => 1);
 my ($north, $south, $proxy) = (1, 2, 3);    # the proxy's host is also the witness's third place
 my %port = (haproxy => 5000, pgbouncer => 6432);
 my $psql = 'PGPASSWORD=secret psql -XAtq -v ON_ERROR_STOP=1 "host=10.0.0.3 user=app connect_timeout=15 sslmode=verify-full sslrootcert=main.ca.crt"';
 my $sites = '/etc/patroni_bgw/sites';
 
-sub run_on { my (@arguments) = @_; return join ' ', $hosts->try_on(@arguments); }
-
-sub soon
-{
-	my ($what, $pattern, $host, $command) = @_;
-
-	return ok($hosts->wait_for($what, sub { my ($seen) = @_; (${$seen} = run_on($host, "sleep 1; $command")) =~ $pattern }), $what);
-}
-
 # Returns the command for the other site.
 sub add_proxy
 {
 	my ($host, $command) = @_;
-	my ($status, $script, $messages) = $hosts->try_on($host, $command);
 
-	$hosts->give_up("$command: $messages") if $status != 0;
-	$hosts->on($proxy, 'sh', input => $script);
-	return $messages =~ /^    (patroni_ctl proxy add .*) \| ssh 10.0.0.$proxy sh$/m ? $1 : '';
+	return $hosts->add_proxy($host, $command, $proxy) =~ /^    (patroni_ctl proxy add .*) \| ssh 10.0.0.$proxy sh$/m ? $1 : '';
 }
 
 sub install
@@ -53,7 +41,7 @@ sub renew
 {
 	my ($host) = @_;
 
-	soon("node $host has the proxies", qr/^0/, $host, 'grep -q haproxy /var/lib/postgresql/*/demo.patroni-config');
+	$hosts->soon("node $host has the proxies", qr/^0/, $host, 'grep -q haproxy /var/lib/postgresql/*/demo.patroni-config');
 	return $hosts->on($host, 'patroni_ctl renew-certificate');
 }
 
@@ -61,7 +49,7 @@ sub lead_to
 {
 	my ($when, $host) = @_;
 
-	soon("$when: $_ leads to node $host", qr/^0 10.0.0.$host/, $proxy, "$psql -p $port{$_} -c 'INSERT INTO t DEFAULT VALUES RETURNING inet_server_addr()'")
+	$hosts->soon("$when: $_ leads to node $host", qr/^0 10.0.0.$host/, $proxy, "$psql -p $port{$_} -c 'INSERT INTO t DEFAULT VALUES RETURNING inet_server_addr()'")
 	  for sort keys %port;
 	return;
 }
@@ -69,7 +57,7 @@ sub lead_to
 $hosts->boot($_) for $north, $south, $proxy;
 $hosts->on($north, 'patroni_ctl setup --secure --scope demo --members 10.0.0.1 --clients 10.0.0.0/26 --force');
 $hosts->copy($north, '/etc/patroni_bgw/main.ca.crt', $proxy, '/root');
-soon('the first site has a primary', qr/\tLeader\trunning/, $north, 'patroni_ctl list -f tsv');
+$hosts->soon('the first site has a primary', qr/\tLeader\trunning/, $north, 'patroni_ctl list -f tsv');
 # time limits for a busy machine
 $hosts->on($north, 'patroni_ctl edit-config --force -s ttl=40 -s loop_wait=1 -s retry_timeout=15 -s heartbeat_timeout=15s');
 $hosts->on($north, 'cd /; runuser -u postgres -- psql -Xq -v ON_ERROR_STOP=1',
@@ -87,27 +75,27 @@ for my $host ($north, $south, $proxy)
 	install('witness.yml', $host);
 	$hosts->on($host, 'patroni_ctl setup --witness --force /etc/patroni_bgw/witness.yml');
 }
-soon('the witness is up', qr/^0 .*leader/s, $north, 'patroni_ctl -c /etc/patroni_bgw/witness.yml store');
+$hosts->soon('the witness is up', qr/^0 .*leader/s, $north, 'patroni_ctl -c /etc/patroni_bgw/witness.yml store');
 install('north/main.yml', $north);
 $hosts->on($north, 'patroni_ctl reload demo --force');
 install('south/*', $south);
 $hosts->on($south, 'patroni_ctl setup --force');
-soon('the second site streams', qr/south +\| standby +\| streaming/, $north, 'patroni_ctl list');
-soon("check reports that $_ knows one site", qr/^1 .*$_ on 10.0.0.3 does not have the address of member "10.0.0.2" of the other site/s, $north, 'patroni_ctl check')
+$hosts->soon('the second site streams', qr/south +\| standby +\| streaming/, $north, 'patroni_ctl list');
+$hosts->soon("check reports that $_ knows one site", qr/^1 .*$_ on 10.0.0.3 does not have the address of member "10.0.0.2" of the other site/s, $north, 'patroni_ctl check')
   for sort keys %port;
-soon("so does the member that reads HAProxy's servers", qr/^1 .*has no member of the other site/s, $north, 'patroni_ctl check');
-soon('the second site reports that it lacks them', qr/^1 .*the number of proxies is "0" in site "south", but "2"/s, $south, 'patroni_ctl check');
+$hosts->soon("so does the member that reads HAProxy's servers", qr/^1 .*has no member of the other site/s, $north, 'patroni_ctl check');
+$hosts->soon('the second site reports that it lacks them', qr/^1 .*the number of proxies is "0" in site "south", but "2"/s, $south, 'patroni_ctl check');
 
 add_proxy($south, add_proxy($north, "patroni_ctl proxy add $_ 10.0.0.3")) for sort keys %port;
 renew($south);
 like($hosts->on($south, 'patroni_ctl show-config'), qr/max_lag: 20971520/, 'the printed command repeats the options');
-soon("check finds no fault of a proxy on node $_", qr/^(?!.*(?:prox|pgbouncer)).*Members: /is, $_, 'patroni_ctl check') for $north, $south;
+$hosts->soon("check finds no fault of a proxy on node $_", qr/^(?!.*(?:prox|pgbouncer)).*Members: /is, $_, 'patroni_ctl check') for $north, $south;
 lead_to('two sites', $north);
 
 $hosts->on($north, 'patroni_ctl site-switchover --target-site south --force');
 lead_to('after a site switchover', $south);
-soon('the read port falls back to that primary', qr/^0 10.0.0.$south/, $proxy, "$psql -p 5001 -c 'SELECT inet_server_addr()'");
-soon('the first site streams', qr/north +\| standby +\| streaming/, $south, 'patroni_ctl list');
+$hosts->soon('the read port falls back to that primary', qr/^0 10.0.0.$south/, $proxy, "$psql -p 5001 -c 'SELECT inet_server_addr()'");
+$hosts->soon('the first site streams', qr/north +\| standby +\| streaming/, $south, 'patroni_ctl list');
 $hosts->on($south, 'patroni_ctl site-switchover --target-site north --force');
 lead_to('after a second one', $north);
 

@@ -4,7 +4,6 @@
 use strict;
 use warnings;
 
-use Backups qw(ctl);
 use JSON::PP qw(decode_json);
 use PatroniCluster;
 use Restores qw(backed_up_cluster time_on);
@@ -20,7 +19,7 @@ my $superuser = $node->sql('SELECT current_user');
 
 plan skip_all => 'no file system can be mounted here' unless $cluster->mount_tmpfs($volume, '256m');
 
-sub copies { return { map { $_->{Name} => $_ } @{ decode_json(ctl($node, qw(copy list --format json)) =~ s/^0 //r) } }; }
+sub copies { return { map { $_->{Name} => $_ } @{ decode_json($node->ctl(qw(copy list --format json)) =~ s/^0 //r) } }; }
 
 sub in_copy
 {
@@ -50,7 +49,7 @@ sub add_tablespace
 $node->sql("CREATE DATABASE $_ STRATEGY file_copy") for qw(shop other);
 $node->sql("ALTER SYSTEM SET archive_mode = 'always'");
 add_tablespace('early');
-like(ctl($node, qw(backup now)), qr/^0 /, 'there is a backup');
+like($node->ctl(qw(backup now)), qr/^0 /, 'there is a backup');
 add_tablespace('late');
 $node->sql("\\connect other\nCREATE TABLE unwanted AS SELECT 1");
 $node->sql(q{CREATE SUBSCRIPTION feed CONNECTION 'host=/nonexistent' PUBLICATION feed WITH (connect = false); ALTER SUBSCRIPTION feed ENABLE});
@@ -59,12 +58,12 @@ $node->sql("\\connect shop\nUPDATE early SET id = 2; UPDATE late SET id = 2; CHE
 my $files = sub { join ' ', map { $_ => (stat)[ 1, 7, 9 ] } glob "$node->{directory}/{early,late}/*/*/*" };
 my $before = $files->();
 
-like(ctl($node, 'copy', @$_), qr/^2 /, "usage error: copy @$_") for ['create'], ['open'], [qw(remove ../x)], [qw(remove --latest)];
-like(ctl($node, qw(copy remove)), qr/^1 .*has no copy "past"/s, 'an unknown copy cannot be removed');
-like(ctl($node, qw(copy create --latest --directory), $node->{data_directory}), qr/^1 .*inside the data directory/s, 'the data directory is refused');
-like(ctl($node, qw(copy create --name missing)), qr/^1 (?!.*Restoring).*the target is not in the WAL/s, 'so is an unknown target, before the fetch');
+like($node->ctl('copy', @$_), qr/^2 /, "usage error: copy @$_") for ['create'], ['open'], [qw(remove ../x)], [qw(remove --latest)];
+like($node->ctl(qw(copy remove)), qr/^1 .*has no copy "past"/s, 'an unknown copy cannot be removed');
+like($node->ctl(qw(copy create --latest --directory), $node->{data_directory}), qr/^1 .*inside the data directory/s, 'the data directory is refused');
+like($node->ctl(qw(copy create --name missing)), qr/^1 (?!.*Restoring).*the target is not in the WAL/s, 'so is an unknown target, before the fetch');
 $cluster->mount_tmpfs("$node->{directory}/tiny", '512k') or die;
-like(ctl($node, qw(copy create --time), $time, '--directory', "$node->{directory}/tiny"),
+like($node->ctl(qw(copy create --time), $time, '--directory', "$node->{directory}/tiny"),
 	qr/^1 (?!.*not in the WAL).*could not write a copy of segment .*repo1: .*Hint: Check the free space on the volume of ".*tiny/s, 'a volume without space for a segment is not taken for missing WAL');
 
 my @create = (qw(copy create --database shop --time), $time);
@@ -73,13 +72,13 @@ PatroniCluster::spew($gate, '');
 $cluster->run_beside('copy', [ $ENV{PATRONI_CTL}, '-c', $node->{yaml}, @create ]);
 $cluster->wait_for('the backup is fetched', sub { -e "$gate.reached" });
 is(copies()->{past}{State}, 'creating', 'a copy is listed while it is created');
-like(ctl($node, qw(copy remove)), qr/^1 .*is being created/s, '... and is not removed');
+like($node->ctl(qw(copy remove)), qr/^1 .*is being created/s, '... and is not removed');
 $cluster->stop_beside('copy', 'KILL');
 unlink $gate;
 becomes('past', 'interrupted');
 
-like(ctl($node, @create), qr/^0 .*Success: copy "past" is running.*copy restore past -d shop -t TABLE/s, 'an interrupted command can be repeated');
-like(ctl($node, @create), qr/^1 .*exists already/s, 'a running copy is not replaced');
+like($node->ctl(@create), qr/^0 .*Success: copy "past" is running.*copy restore past -d shop -t TABLE/s, 'an interrupted command can be repeated');
+like($node->ctl(@create), qr/^1 .*exists already/s, 'a running copy is not replaced');
 is(in_copy('past', 'shop', 'TABLE early; TABLE late'), "1\n1", 'it has the rows of the target');
 is($files->(), $before, "the member's tablespaces are untouched");
 like(in_copy('past', 'other', 'SELECT 1'), qr/"other" does not exist/, 'the other database is left out');
@@ -93,15 +92,15 @@ is((stat "$data/.s.PGSQL.5432")[2] & oct 77, 0, 'its socket is private');
 is(in_copy('past', 'shop', q{SELECT subenabled, (SELECT count(*) FROM pg_stat_activity WHERE backend_type ~ 'logical|archiver|patroni') FROM pg_subscription}),
 	't|0', 'there is no process for the subscription, for archiving or for HA');
 
-like(ctl($node, qw(pause --wait)), qr/^0 /, 'the cluster is paused');
+like($node->ctl(qw(pause --wait)), qr/^0 /, 'the cluster is paused');
 my @second = (qw(copy create second --latest --directory), $volume, '--bin-dir', $ENV{PG_BINDIR});
-like(ctl($node, @second), qr/^0 /, 'a second copy is on another volume');
+like($node->ctl(@second), qr/^0 /, 'a second copy is on another volume');
 is(in_copy('second', 'shop', "TABLE late;\n\\connect other\nTABLE unwanted"), "2\n1", '... with the latest rows of all databases');
 system('fallocate', '-l', '110M', "$volume/filler") == 0 or die;
 becomes('second', 'failed');
 is(join(' ', glob "$volume/*"), "$volume/filler", 'it is deleted before the volume is full');
 like(copies()->{second}{Failure}, qr/MB free/, '... and the list has the cause');
-like(ctl($node, @second), qr/^1 .*MB are needed.*--directory/s, 'a copy that does not fit is refused');
+like($node->ctl(@second), qr/^1 .*MB are needed.*--directory/s, 'a copy that does not fit is refused');
 
 my ($postmaster) = PatroniCluster::slurp("$data/postmaster.pid") =~ /(\d+)/;
 my ($agent) = PatroniCluster::slurp("/proc/$postmaster/status") =~ /^PPid:\s*(\d+)/m;
@@ -113,11 +112,11 @@ ok(becomes('past', 'stopped'), 'the server does not run without the process that
 my $scratch = PatroniCluster::make_directory("$volume/patroni-verify-$cluster->{scope}");
 my %links = ("$node->{data_directory}/pg_tblspc/1" => $data, "$node->{data_directory}/pg_tblspc/2" => $scratch);
 symlink $links{$_}, $_ or die "$_: $!" for keys %links;
-like(ctl($node, @$_), qr/^1 .*it is in use for/s, "@$_[0, 1] refuses files that the member uses")
+like($node->ctl(@$_), qr/^1 .*it is in use for/s, "@$_[0, 1] refuses files that the member uses")
   for [qw(copy remove)], \@create, [ qw(backup verify --directory), $volume ];
 ok(-e "$data/PG_VERSION" && -d $scratch, '... and leaves them');
 unlink keys %links;
-like(ctl($node, qw(copy remove), $_), qr/^0 /, "$_ is removed") for qw(past second);
+like($node->ctl(qw(copy remove), $_), qr/^0 /, "$_ is removed") for qw(past second);
 ok(!%{ copies() } && !-e $data, 'nothing is left');
 is(join(' ', glob "$cluster->{repository}/archive/*/*/00000002*"), '', 'nothing was archived');
 done_testing();

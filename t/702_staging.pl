@@ -18,10 +18,7 @@ plan skip_all => 'pgBackRest is not installed' unless PatroniCluster::program('p
 
 my $hosts = Hosts->new;
 my $repository = '/var/lib/pgbackrest';
-my $psql = 'cd /; runuser -u postgres -- psql -XAtq -v ON_ERROR_STOP=1';
 my $setup = ManualPage->new('docs/restore.md', Hosts::major())->fetch('Creating a staging cluster', 'patroni_ctl setup') =~ s{/mnt/backup}{$repository}r;
-
-sub sql { my ($host, $statement) = @_; return $hosts->on($host, $psql, input => $statement); }
 
 # Wait until one of these hosts is the primary, and the others are its synchronous standbys.
 sub primary_of
@@ -47,15 +44,15 @@ for my $host (1, 4, 5, 6)
 $hosts->on(1, "patroni_ctl setup --force --secure --scope demo --members 10.0.0.1 --backup-repository $repository --encrypt");
 primary_of(1);
 my $tablespace = q{CREATE TABLESPACE NAME LOCATION '/var/lib/postgresql/NAME'; CREATE TABLE NAME TABLESPACE NAME AS SELECT 1 AS id};
-sql(1, $tablespace =~ s/NAME/early/gr);
-sql(1, "ALTER SYSTEM SET archive_mode = on; CREATE ROLE dba SUPERUSER PASSWORD 'dba'; CREATE ROLE app PASSWORD 'app'");
+$hosts->sql(1, $tablespace =~ s/NAME/early/gr);
+$hosts->sql(1, "ALTER SYSTEM SET archive_mode = on; CREATE ROLE dba SUPERUSER PASSWORD 'dba'; CREATE ROLE app PASSWORD 'app'");
 $hosts->on(1, 'patroni_ctl backup now');
-sql(1, $tablespace =~ s/NAME/late/gr);
-sql(1, q{CREATE SUBSCRIPTION feed CONNECTION 'host=/publisher' PUBLICATION feed WITH (connect = false); ALTER SUBSCRIPTION feed ENABLE});
+$hosts->sql(1, $tablespace =~ s/NAME/late/gr);
+$hosts->sql(1, q{CREATE SUBSCRIPTION feed CONNECTION 'host=/publisher' PUBLICATION feed WITH (connect = false); ALTER SUBSCRIPTION feed ENABLE});
 my %own = (
 	'system identifier' => 'SELECT system_identifier FROM pg_control_system()',
 	map { ("password of $_" => "SELECT rolpassword FROM pg_authid WHERE rolname = '$_'") } qw(postgres replicator dba));
-my %production = map { $_ => sql(1, $own{$_}) } keys %own;
+my %production = map { $_ => $hosts->sql(1, $own{$_}) } keys %own;
 my $key = 'PGBACKREST_REPO1_CIPHER_PASS=' . $hosts->on(1, 'patroni_ctl backup key');
 
 # Production is stopped, so that any change of the repository is due to the staging cluster.
@@ -65,7 +62,7 @@ my $before = snapshot();
 for my $case ([ $setup, 'backup key' ], [ "${key}x $setup", 'backup key' ], [ "$key $setup#other", '#demo' ],
 	[ "$key $setup/none", 'not mounted' ], [ "$key $setup --backup-repository $repository", 'is only read' ])
 {
-	like(join(' ', $hosts->try_on(4, "$case->[0] --force")), qr/^1 .*$case->[1]/s, "refused: $case->[1]");
+	like($hosts->run_on(4, "$case->[0] --force"), qr/^1 .*$case->[1]/s, "refused: $case->[1]");
 }
 is($hosts->on(4, 'ls /etc/patroni_bgw'), '', '... before any file is written');
 
@@ -76,20 +73,20 @@ for my $host (5, 6)
 	$hosts->on($host, 'patroni_ctl setup --force');
 }
 my $primary = primary_of(4, 5, 6);
-is(sql($_, 'TABLE early; TABLE late'), "1\n1", "host $_ has the data of the backup and of the WAL") for 4, 5, 6;
-isnt(sql($primary, $own{$_}), $production{$_}, "the $_ is not production's") for sort keys %own;
-is(sql($primary, q{SELECT rolpassword IS NOT NULL FROM pg_authid WHERE rolname = 'app'}), 't', 'an application keeps its password');
-is(sql($primary, 'SELECT subenabled, subslotname FROM pg_subscription'), 'f|', 'the subscription is disabled, and has no slot');
-is(sql($primary, q{SELECT count(*) FROM pg_stat_activity WHERE backend_type ~ 'logical'}), 0, '... and no such worker is started');
-is(sql($primary, 'SHOW archive_mode; SHOW default_text_search_config'), "off\npg_catalog.english", 'only harmless settings are copied');
+is($hosts->sql($_, 'TABLE early; TABLE late'), "1\n1", "host $_ has the data of the backup and of the WAL") for 4, 5, 6;
+isnt($hosts->sql($primary, $own{$_}), $production{$_}, "the $_ is not production's") for sort keys %own;
+is($hosts->sql($primary, q{SELECT rolpassword IS NOT NULL FROM pg_authid WHERE rolname = 'app'}), 't', 'an application keeps its password');
+is($hosts->sql($primary, 'SELECT subenabled, subslotname FROM pg_subscription'), 'f|', 'the subscription is disabled, and has no slot');
+is($hosts->sql($primary, q{SELECT count(*) FROM pg_stat_activity WHERE backend_type ~ 'logical'}), 0, '... and no such worker is started');
+is($hosts->sql($primary, 'SHOW archive_mode; SHOW default_text_search_config'), "off\npg_catalog.english", 'only harmless settings are copied');
 is($hosts->on($primary, 'readlink /var/lib/postgresql/*/staging/pg_wal'), '/var/lib/postgresql/wal', 'the WAL is in its directory');
 $hosts->wait_for('check finds no problem', sub { my ($seen) = @_; (my $status, $$seen) = $hosts->try_on(4, 'patroni_ctl check'); $status == 0 });
 
 $primary = primary_of(4, 5, 6);
-sql($primary, 'INSERT INTO late VALUES (2); SELECT pg_switch_wal()');
+$hosts->sql($primary, 'INSERT INTO late VALUES (2); SELECT pg_switch_wal()');
 $hosts->discard($primary);
 my @rest = grep { $_ != $primary } 4, 5, 6;
-is(sql(primary_of(@rest), 'INSERT INTO late VALUES (3); SELECT sum(id) FROM late'), 6, 'it fails over');
+is($hosts->sql(primary_of(@rest), 'INSERT INTO late VALUES (3); SELECT sum(id) FROM late'), 6, 'it fails over');
 $hosts->on($_, 'systemctl stop patroni_supervisor@main') for @rest;
 $hosts->discard($_) for @rest;
 is(snapshot(), $before, "production's repository is unchanged");

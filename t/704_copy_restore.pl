@@ -3,7 +3,6 @@
 use strict;
 use warnings;
 
-use Backups qw(ctl);
 use JSON::PP qw(decode_json);
 use PatroniCluster;
 use Restores qw(backed_up_cluster time_on);
@@ -19,7 +18,7 @@ my $database = q{a=b 'c'};
 
 sub in_database { my ($name, $sql) = @_; return $node->sql(qq{\\connect -reuse-previous=on "dbname='} . ($name =~ s/'/\\'/gr) . qq{'"\n$sql}); }
 sub shop { my ($sql) = @_; return in_database($database, $sql); }
-sub restore { my (@words) = @_; return ctl($node, qw(copy restore -d), $database, @words); }
+sub restore { my (@words) = @_; return $node->ctl(qw(copy restore -d), $database, @words); }
 sub drops { my (@words) = @_; return @{ decode_json(($cluster->patroni_ctl({ config => $node->{yaml}, timeout => 600 }, qw(copy drops --format json), @words))[1]) }; }
 
 # The definition and the data, as pg_dump sees them.
@@ -66,7 +65,7 @@ CREATE DATABASE jobs STRATEGY file_copy;
 \connect jobs
 CREATE EXTENSION pg_cron; GRANT USAGE ON SCHEMA cron TO reader; CREATE TABLE t AS SELECT cron.schedule('0 0 30 2 *', 'SELECT');
 END
-like(ctl($node, qw(backup now)), qr/^0 /, 'there is a backup');
+like($node->ctl(qw(backup now)), qr/^0 /, 'there is a backup');
 my %before = (orders => dump_of($database, qw(-t "Or*ders" -t low -t high)), schema => dump_of($database, qw(-n "S.1")), gone => dump_of('gone', '--create'));
 my $file = shop(q{SELECT pg_relation_filepath('big')});
 
@@ -86,12 +85,12 @@ is(join("\n", map { "$_->{Database}|$_->{Change}|$_->{Tables}" } @drops),
 	join("\n", "$database|rewrite|public.items", 'gone|drop database|', "$database|truncate|public.lines, public.events",
 		qq{$database|drop|public."Or*ders", public.recent, public.big}, qq{$database|drop|"S.1".big, "S.1".cache}),
 	'the list has what removed data, and no rollback, REINDEX or ALTER SEQUENCE');
-like(ctl($node, qw(copy drops)), qr/^0 (?:.*?\| drop  ){3}.* copy create --database 'a=b .* --lsn $drops[-1]{LSN}\s/s, 'by default it covers an hour, and prints the next command');
-like(ctl($node, qw(copy create --lsn), $drops[1]{LSN}), qr/^0 .*segment \d+ of /s, 'a copy is created just before DROP DATABASE, with progress');
+like($node->ctl(qw(copy drops)), qr/^0 (?:.*?\| drop  ){3}.* copy create --database 'a=b .* --lsn $drops[-1]{LSN}\s/s, 'by default it covers an hour, and prints the next command');
+like($node->ctl(qw(copy create --lsn), $drops[1]{LSN}), qr/^0 .*segment \d+ of /s, 'a copy is created just before DROP DATABASE, with progress');
 
 # --- tables ---
 
-like(ctl($node, 'copy', @$_), qr/^2 /, "usage error: copy @$_")
+like($node->ctl('copy', @$_), qr/^2 /, "usage error: copy @$_")
   for [qw(restore --data-only)], [qw(restore -t a -t b --as c)], [qw(list -t a)], [qw(restore --latest)], [qw(drops --since never)];
 like(restore(@{ $_->[0] }), qr/^1 .*$_->[1].*Nothing was restored/s, "refused: @{ $_->[0] }")
   for [ [qw(-t or*ders)], 'has no table' ], [ [qw(-t big)], 'can mean public.big or' ], [ [qw(-t events)], 'exists on the primary' ],
@@ -131,7 +130,7 @@ shop('INSERT INTO items VALUES (1)');
 like(restore(qw(--data-only -t items)), qr/^1 .*could be duplicated.*--force/s, 'without a unique index, a table must be empty');
 
 # The copy has not read this table yet.
-my $data = decode_json(ctl($node, qw(copy list --format json)) =~ s/^0 //r)->[0]{Host};
+my $data = decode_json($node->ctl(qw(copy list --format json)) =~ s/^0 //r)->[0]{Host};
 open my $damaged, '+<', "$data/$file" or die "$data/$file: $!\n";
 seek $damaged, 100 * 8192 + 4000, 0;
 print {$damaged} 'damaged';
@@ -148,26 +147,26 @@ like(restore(qw(--schema S.1 --as past)), qr/^0 /, 'it is loaded under another n
 is(shop('SELECT count(*) FROM "S.1".big; SELECT count(*) FROM past.big'), "2\n1", '... beside the present one');
 
 $node->sql('ALTER ROLE reader RENAME TO absent');
-like(ctl($node, qw(copy restore -d gone)), qr/^1 .*role "reader" does not exist/s, 'a database fails after its data is loaded');
+like($node->ctl(qw(copy restore -d gone)), qr/^1 .*role "reader" does not exist/s, 'a database fails after its data is loaded');
 is($node->sql(q{SELECT count(*) FROM pg_database WHERE datname ~ 'gone|restore'; ALTER ROLE absent RENAME TO reader}), 0, '... and leaves nothing');
-like(ctl($node, qw(copy restore -d gone)), qr/^0 /, 'it is restored, although it allowed no connections');
+like($node->ctl(qw(copy restore -d gone)), qr/^0 /, 'it is restored, although it allowed no connections');
 is(dump_of('gone', '--create'), $before{gone}, '... with its encoding, owner, grants and settings');
-like(ctl($node, qw(copy restore -d gone --as host=x)), qr/^0 /, 'it is loaded under another name');
+like($node->ctl(qw(copy restore -d gone --as host=x)), qr/^0 /, 'it is loaded under another name');
 is(in_database('host=x', 'SELECT ascii(letter) FROM public.t'), 228, '... with its data');
 SKIP:
 {
 	skip 'pg_cron is not installed', 3 unless $has_cron;
 	$node->sql('DROP DATABASE jobs WITH (FORCE)');
-	like(ctl($node, qw(copy restore -d jobs)), qr/^0 .*pg_cron is not restored/s, 'a database with pg_cron is restored without it');
+	like($node->ctl(qw(copy restore -d jobs)), qr/^0 .*pg_cron is not restored/s, 'a database with pg_cron is restored without it');
 	in_database('jobs', 'CREATE EXTENSION pg_cron');
-	like(ctl($node, qw(copy restore -d jobs --table cron.job --data-only)), qr/^0 /, '... and the jobs follow as the warning says');
+	like($node->ctl(qw(copy restore -d jobs --table cron.job --data-only)), qr/^0 /, '... and the jobs follow as the warning says');
 	is(in_database('jobs', 'SELECT command FROM t JOIN cron.job ON jobid = t.schedule'), 'SELECT', '... so that nothing is missing');
 }
-like(ctl($node, qw(copy remove)), qr/^0 /, 'the copy is removed');
+like($node->ctl(qw(copy remove)), qr/^0 /, 'the copy is removed');
 
 # The backup has the name for the other database.
 $node->sql(qq{ALTER DATABASE gone RENAME TO x; ALTER DATABASE "$database" RENAME TO gone});
-like(ctl($node, qw(copy create --latest --database gone)), qr/^0 .*all are needed/s, 'a copy follows a name to another database');
-like(ctl($node, qw(copy restore -t events --as again)), qr/^0 .*601 rows/s, '... which is the default for "copy restore"');
-ctl($node, qw(copy remove));
+like($node->ctl(qw(copy create --latest --database gone)), qr/^0 .*all are needed/s, 'a copy follows a name to another database');
+like($node->ctl(qw(copy restore -t events --as again)), qr/^0 .*601 rows/s, '... which is the default for "copy restore"');
+$node->ctl(qw(copy remove));
 done_testing();

@@ -4,7 +4,7 @@
 use strict;
 use warnings;
 
-use Backups qw(archive_segment ctl small_wal wait_for_backups);
+use Backups qw(archive_segment small_wal wait_for_backups);
 use PatroniCluster;
 use PlainServer qw(append_to init_plain pg_ctl start_time);
 use Proxies;
@@ -78,7 +78,7 @@ $drill->{cluster}->start;
 my @logs = map { $cluster->log_beside($_) } qw(haproxy pgbouncer);
 my $changes = sub { scalar map { PatroniCluster::slurp($_) =~ /changed from CLI|RELOAD|PAUSE/g } @logs };
 my $n_changes = $changes->();
-like(ctl($drill, qw(restore --latest --copy --force)), qr/^0 .*subscription "feed" in database "postgres" continues when the isolation ends.*is isolated/s,
+like($drill->ctl(qw(restore --latest --copy --force)), qr/^0 .*subscription "feed" in database "postgres" continues when the isolation ends.*is isolated/s,
 	'a rehearsal lists the subscription');
 $production->sql('ALTER SUBSCRIPTION feed DISABLE');
 $publisher->sql('INSERT INTO feed VALUES (2)');
@@ -87,9 +87,9 @@ my $started = start_time($drill);
 $drill->stop;
 $drill->start;
 ok($drill->wait_for_sql("SELECT pg_postmaster_start_time() > '$started' AND NOT pg_is_in_recovery()"), 'the rehearsal is restarted');
-$drill->{cluster}->wait_for('it leads', sub { ctl($drill, 'list') =~ /Leader \| running/ }, every_ms => 500);
-like(ctl($drill, qw(backup enable --force --repository), PatroniCluster::make_directory("$cluster->{base}/own")), qr/^0 /, '... and gets its own repository');
-like(ctl($drill, 'list'), qr/runs no subscriptions/, '... but remains isolated, which its verdict says');
+$drill->{cluster}->wait_for('it leads', sub { $drill->ctl('list') =~ /Leader \| running/ }, every_ms => 500);
+like($drill->ctl(qw(backup enable --force --repository), PatroniCluster::make_directory("$cluster->{base}/own")), qr/^0 /, '... and gets its own repository');
+like($drill->ctl('list'), qr/runs no subscriptions/, '... but remains isolated, which its verdict says');
 ok(launchers_of($drill) == 0 && !has_run_partman($drill) && rows_of($drill) eq '1', 'it has run no worker, and received no row');
 is(outside() . ', ' . $changes->(), "$own, $n_changes", 'the proxies have got no command, and no callback has run');
 $drill->stop;
@@ -100,7 +100,7 @@ archive_segment($production);
 $production->stop;
 $publisher->sql('INSERT INTO feed VALUES (3)');
 $successor->{cluster}->start;
-like(ctl($successor, qw(restore --latest --force)), qr/^0 .*compare with the publisher/s, 'production is lost, and restored on a new host');
+like($successor->ctl(qw(restore --latest --force)), qr/^0 .*compare with the publisher/s, 'production is lost, and restored on a new host');
 $cluster->is_soon(\&outside, "successor; $successor->{port} open; 2", '... which gets the proxies, and runs the callback');
 $cluster->is_soon(sub { rows_of($successor) . ' ' . launchers_of($successor) }, '1,2,3 2', '... the subscription and the schedulers');
 wait_for_backups($successor->{cluster}, 2);
@@ -109,7 +109,7 @@ ok(scalar(() = glob "$repository/archive/*/*/*/" . archive_segment($successor) .
 my $time = time_on($successor);
 $publisher->sql('INSERT INTO feed VALUES (4)');
 $successor->wait_for_sql('SELECT max(id) = 4 FROM feed');
-like(ctl($successor, qw(restore --force --time), $time), qr/^0 (?!.*is isolated).*subscription "feed" in database "postgres" is now disabled/s, 'a restore undoes a row');
+like($successor->ctl(qw(restore --force --time), $time), qr/^0 (?!.*is isolated).*subscription "feed" in database "postgres" is now disabled/s, 'a restore undoes a row');
 is($successor->sql('SELECT subenabled FROM pg_subscription'), 'f', '... and the subscription does not continue past it');
 pg_ctl($publisher, qw(stop -m immediate));
 done_testing();

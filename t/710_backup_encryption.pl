@@ -3,7 +3,7 @@
 use strict;
 use warnings;
 
-use Backups qw(ctl small_wal wait_for_backups);
+use Backups qw(small_wal wait_for_backups);
 use PatroniCluster;
 use Test::More;
 
@@ -19,8 +19,8 @@ my ($node) = $cluster->nodes;
 my $row = 'a confidential row';
 my $passphrase = q{it's #1 = "mine"};
 
-sub enable { my ($name, @more) = @_; return ctl($node, qw(backup enable --force --repository), $path{$name}, @more); }
-sub edit { my ($change) = @_; return ctl($node, qw(edit-config --force --set), "backup.$change"); }
+sub enable { my ($name, @more) = @_; return $node->ctl(qw(backup enable --force --repository), $path{$name}, @more); }
+sub edit { my ($change) = @_; return $node->ctl(qw(edit-config --force --set), "backup.$change"); }
 sub files_with_row { my ($name) = @_; return (PatroniCluster::run_command([ qw(grep -rlF), $row, $path{$name} ]))[1]; }
 
 $cluster->start;
@@ -28,7 +28,7 @@ wait_for_backups($cluster, 1);
 $node->sql("CREATE TABLE t AS SELECT '$row'::text");
 like(enable('plain'), qr/^0 /, 'an unencrypted repository is continued');
 like(files_with_row('plain'), qr{/backup/}, '... and has the text of a row');
-like(ctl($node, qw(backup key)), qr/^1 .*not encrypted/s, '... but no passphrase');
+like($node->ctl(qw(backup key)), qr/^1 .*not encrypted/s, '... but no passphrase');
 like(enable(qw(plain --encrypt)), qr/^1 .*pgBackRest cannot change that.*--repository/s, '... and cannot get one');
 
 my $config = $cluster->key('config');
@@ -47,7 +47,7 @@ like(enable(qw(new --encrypt)), qr/^1 .*archive_command/s, 'enable fails after i
 $node->sql($_) for 'ALTER SYSTEM RESET archive_command', 'SELECT pg_reload_conf()';
 like(enable(qw(new --encrypt)), qr/^0 .*CANNOT BE RESTORED without.*Success/s, '... and can be repeated');
 is(files_with_row('new'), '', 'that repository does not have the text');
-like(my $generated = ctl($node, qw(backup key)), qr/^0 [0-9a-f]{64} $/, 'its passphrase is printed');
+like(my $generated = $node->ctl(qw(backup key)), qr/^0 [0-9a-f]{64} $/, 'its passphrase is printed');
 like(edit('cipher_pass=null'), qr/^1 .*could not decrypt/s, '... and cannot be removed');
 like(enable('plain'), qr/^1 .*--no-encrypt/s, 'encryption does not end silently');
 
@@ -66,19 +66,19 @@ like(enable('existing'), qr/^1 .*passphrase is not known.*PGBACKREST_REPO1_CIPHE
 	local $ENV{PGBACKREST_REPO1_CIPHER_PASS} = $passphrase;
 	like(enable('existing'), qr/^0 .*Success.*still need the former passphrase/s, 'with the right one, it is continued');
 }
-like(ctl($node, qw(backup verify)), qr/^0 /, '... and verified');
+like($node->ctl(qw(backup verify)), qr/^0 /, '... and verified');
 unlike(join('', (map { $cluster->key($_) } qw(config backup)), $node->log_text, $node->rest('/overview')->{content}), qr/it's #1/,
 	'the passphrase is not in the DCS, the log or the REST API');
 like(enable('new'), qr/^0 /, 'the cluster returns to its former repository');
-is(ctl($node, qw(backup key)), $generated, '... whose passphrase it has kept');
+is($node->ctl(qw(backup key)), $generated, '... whose passphrase it has kept');
 
-like(ctl($node, qw(rotate-password dcs --force)), qr/^0 /, 'the password that it was derived from is retired');
+like($node->ctl(qw(rotate-password dcs --force)), qr/^0 /, 'the password that it was derived from is retired');
 like(enable('new'), qr/^0 .*Success.*a retired password yields the passphrase/s, '... which leaves the repository usable, with a warning');
 
 my $saved = $node->{yaml} =~ s/[.]\w+$/.backup/r;
 unlink $saved and mkdir $saved or die "could not block $saved: $!\n";
 my $said = enable('rotated');
-my ($random) = ctl($node, qw(backup key)) =~ /^0 ([0-9a-f]{64})/ or die "there is no passphrase\n";
+my ($random) = $node->ctl(qw(backup key)) =~ /^0 ([0-9a-f]{64})/ or die "there is no passphrase\n";
 
 unlike($generated, qr/$random/, 'a new repository gets another passphrase');
 like($said, qr/^0 (?!.*It is stored).*NOT STORED/s, 'one that could not be stored is not said to be');

@@ -8,7 +8,7 @@ use warnings;
 use File::Path qw(remove_tree);
 use PatroniCluster;
 use S3Server;
-use SetupCluster qw(setup_cluster ctl_on join_node);
+use SetupCluster qw(setup_cluster join_node);
 use Test::More;
 
 plan skip_all => 'network namespaces cannot be made' unless PatroniCluster::can_cut_networks();
@@ -28,49 +28,35 @@ my $s3 = S3Server->start($cluster, id => 'the/Secret=');
 
 sub primary_of { my @nodes = @_; return (grep { $_->sql('SELECT pg_is_in_recovery()') eq 'f' } @nodes)[0]; }
 
-sub wait_until_healthy
-{
-	my ($node, $count) = @_;
-
-	return $cluster->wait_for("$count members are healthy", sub { ctl_on($node, 'list') =~ /Health: healthy \($count of $count/ }, every_ms => 2000);
-}
-
-sub succeeds
-{
-	my ($node, @words) = @_;
-
-	return like(ctl_on($node, @words), qr/^0 /, "@words") || die "cannot continue\n";
-}
-
 my ($first, $second) = @original;
 $_->start for @original;
-wait_until_healthy($first, 3);
+$first->wait_until_healthy(3, every_ms => 2000);
 primary_of(@original)->sql(q{CREATE TABLE t AS SELECT 'confidential 1' AS v});
 {
 	local @ENV{qw(AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY)} = ('id', 'the/Secret=');
-	like(ctl_on($first, qw(backup enable --force --repository), 's3://backups/demo?region=us-east-1&' . $s3->parameters),
+	like($first->ctl(qw(backup enable --force --repository), 's3://backups/demo?region=us-east-1&' . $s3->parameters),
 		qr/^0 .*CANNOT BE RESTORED without their passphrase.*\Q$first->{directory}\E.*Success/s, 'a new repository in S3 is encrypted');
 }
 my %files = map { s{.*/}{}r => PatroniCluster::slurp($_) } glob "$first->{directory}/main{.yml,.backup,.ca.*,-node.pem}";
-my $passphrase = ctl_on($first, qw(backup key));
+my $passphrase = $first->ctl(qw(backup key));
 
-wait_until_healthy($first, 3);
+$first->wait_until_healthy(3, every_ms => 2000);
 my $primary = primary_of(@original);
 my ($removed) = grep { $_ != $primary } @original;
-succeeds($primary, qw(rotate-password --force all));
-succeeds($primary, qw(node add), $added->{host});
+$primary->succeeds(qw(rotate-password --force all));
+$primary->succeeds(qw(node add), $added->{host});
 like(join_node($primary, $added->{host}, $added), qr/^0 /, 'the node joins');
 $added->start;
-wait_until_healthy($primary, 4);
+$primary->wait_until_healthy(4, every_ms => 2000);
 like($added->log_text, qr/cloning backup \S+ from the repository.*restored log file/s, '... and is cloned from the repository');
-succeeds($primary, qw(node remove --force), $removed->{host});
+$primary->succeeds(qw(node remove --force), $removed->{host});
 $removed->remove_traces;
-wait_until_healthy($primary, 3);
-succeeds($primary, qw(rotate-password --force replication));
-is(ctl_on($added, qw(backup key)), $passphrase, 'the passphrase is unchanged');
+$primary->wait_until_healthy(3, every_ms => 2000);
+$primary->succeeds(qw(rotate-password --force replication));
+is($added->ctl(qw(backup key)), $passphrase, 'the passphrase is unchanged');
 
 $primary->sql(q{INSERT INTO t VALUES ('confidential 2')});
-succeeds($primary, qw(backup now));
+$primary->succeeds(qw(backup now));
 $primary->sql(q{INSERT INTO t VALUES ('confidential 3')});
 my $segment = $primary->sql('SELECT pg_walfile_name(pg_switch_wal())');
 $cluster->wait_for('the row is archived', sub { $primary->sql('SELECT last_archived_wal FROM pg_stat_archiver') ge $segment }, every_ms => 300);
@@ -87,12 +73,12 @@ remove_tree($_->{directory}, { keep_root => 1 }) for $cluster->nodes;
 for my $node (@original)
 {
 	PatroniCluster::spew("$node->{directory}/$_", $files{$_} =~ s/\Q$first->{directory}\E/$node->{directory}/gr) for keys %files;
-	succeeds($node, qw(setup --force));
+	$node->succeeds(qw(setup --force));
 	$node->start;
 }
-wait_until_healthy($first, 3);
-succeeds($second, qw(restore --latest --force));
-wait_until_healthy($first, 3);
+$first->wait_until_healthy(3, every_ms => 2000);
+$second->succeeds(qw(restore --latest --force));
+$first->wait_until_healthy(3, every_ms => 2000);
 is($_->sql('SELECT v FROM t ORDER BY v'), join("\n", map { "confidential $_" } 1 .. 3), "the new $_->{name} has all rows") for @original;
-succeeds($first, qw(backup now));
+$first->succeeds(qw(backup now));
 done_testing();

@@ -6,7 +6,7 @@ use warnings;
 
 use Backups qw(archive_segment);
 use PatroniCluster;
-use SetupCluster qw(setup_cluster ctl_on);
+use SetupCluster qw(setup_cluster);
 use Test::More;
 
 plan skip_all => 'network namespaces cannot be made' unless PatroniCluster::can_cut_networks();
@@ -23,9 +23,8 @@ my $cluster = setup_cluster('standbys',
 my @nodes = $cluster->nodes;
 my $small = PatroniCluster::make_directory("$cluster->{base}/small");
 
-sub ctl { my @words = @_; return ctl_on($nodes[0], @words); }
-sub edit { my @changes = @_; return like(ctl(qw(edit-config --force), map { ('--set', "backup.$_") } @changes), qr/^0 /, "set @changes"); }
-sub newest { return JSON::PP::decode_json(ctl(qw(backup list -f json)) =~ s/^0 //r)->[-1]; }
+sub edit { my @changes = @_; return like($nodes[0]->ctl(qw(edit-config --force), map { ('--set', "backup.$_") } @changes), qr/^0 /, "set @changes"); }
+sub newest { return JSON::PP::decode_json($nodes[0]->ctl(qw(backup list -f json)) =~ s/^0 //r)->[-1]; }
 sub scratch_of { my ($node) = @_; return join '', grep { -d } glob "$node->{directory}/pgbackrest-*/patroni-verify-*"; }
 
 sub is_listening
@@ -39,7 +38,7 @@ sub shows
 {
 	my ($command, $pattern, $name) = @_;
 
-	return ok($cluster->wait_for($name, sub { ctl(split / /, $command) =~ $pattern }, every_ms => 1500), $name);
+	return ok($cluster->wait_for($name, sub { $nodes[0]->ctl(split / /, $command) =~ $pattern }, every_ms => 1500), $name);
 }
 
 $cluster->mount_disk($small, 64) or die "could not mount a disk\n";
@@ -50,18 +49,18 @@ my ($primary) = grep { $_->sql('SELECT pg_is_in_recovery()') eq 'f' } @nodes;
 my @standbys = grep { $_ != $primary } @nodes;
 
 edit('standby_port=8008', 'options.io-timeout=10');
-like(ctl(qw(backup now)), qr/^0 /, "a backup succeeds although the standby's port is in use");
+like($nodes[0]->ctl(qw(backup now)), qr/^0 /, "a backup succeeds although the standby's port is in use");
 is(newest()->{Member}, $primary->{host}, '... from the primary');
-like(ctl(qw(backup list)), qr/could not use a standby: .*unable to (?:bind|find standby)/, '... and the list says why');
+like($nodes[0]->ctl(qw(backup list)), qr/could not use a standby: .*unable to (?:bind|find standby)/, '... and the list says why');
 
 edit('standby_port=8432', 'options=null');
 $primary->sql('CREATE TABLE t (id serial PRIMARY KEY)');
 PatroniCluster::spew("$cluster->{base}/insert.sql", 'INSERT INTO t DEFAULT VALUES');
 my $load = $cluster->run_beside(load => [ qw(pgbench -n -R 20 -T 600 -h), $primary->{directory}, '-f', "$cluster->{base}/insert.sql", 'postgres' ]);
-like(ctl(qw(backup now --full)), qr/^0 /, 'with a free port, a backup succeeds');
+like($nodes[0]->ctl(qw(backup now --full)), qr/^0 /, 'with a free port, a backup succeeds');
 kill 'TERM', $load;
 cmp_ok($primary->sql('SELECT count(*) FROM t'), '>', 0, '... under writes');
-isnt(newest()->{Member}, $primary->{host}, '... from a standby') or diag ctl(qw(backup list));
+isnt(newest()->{Member}, $primary->{host}, '... from a standby') or diag $nodes[0]->ctl(qw(backup list));
 my (undef, $manifest) = PatroniCluster::run_command([ PatroniCluster::as_user(), 'pgbackrest',
 		"--config=$primary->{directory}/pgbackrest-demo-5432/pgbackrest.conf", 'repo-get', 'backup/demo/' . newest()->{Backup} . '/backup.manifest' ]);
 ok($manifest =~ /^option-backup-standby=true/m, '... as pgBackRest confirms');
@@ -75,7 +74,7 @@ edit('verify_directory=null');
 my $verifier = $cluster->wait_for('a standby restores the backup', sub { (grep { -d scratch_of($_) . '/data/base' } @standbys)[0] }, every_ms => 50);
 my @agent = grep { PatroniCluster::slurp("/proc/$_/cmdline") =~ /\0__verify\0/ } PatroniCluster::process_tree($verifier->{supervisor_pid});
 ok(kill('STOP', @agent), 'a verification stalls');
-like(ctl(qw(switchover --force --candidate), $verifier->{host}), qr/^0 /, 'its standby is promoted');
+like($nodes[0]->ctl(qw(switchover --force --candidate), $verifier->{host}), qr/^0 /, 'its standby is promoted');
 $primary = $verifier;
 $primary->wait_for_log(qr/verification of a backup was interrupted/);
 is(scratch_of($primary), '', '... and removes the files');
@@ -86,7 +85,7 @@ archive_segment($primary);
 shows('backup list', qr/\| failed .*Problem: backup \S+ is unusable: it failed verification: pg_amcheck/s, 'a later verification finds a damaged table');
 edit('verify_interval=7d');
 $primary->sql('DROP TABLE broken');
-like(ctl(qw(backup now)), qr/^0 .*Success: backup \S+F is/s, 'the next backup is a full one');
+like($nodes[0]->ctl(qw(backup now)), qr/^0 .*Success: backup \S+F is/s, 'the next backup is a full one');
 ok($cluster->wait_for('a result', sub { newest()->{Verified} =~ /^\d/ }, every_ms => 1500), '... and is verified at once');
 shows('list', qr/Health: healthy \(3 of 3/, 'the cluster is healthy again');
 done_testing();

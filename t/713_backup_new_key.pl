@@ -4,7 +4,7 @@
 use strict;
 use warnings;
 
-use Backups qw(archive_segment ctl small_wal);
+use Backups qw(archive_segment small_wal);
 use PatroniCluster;
 use S3Server;
 use Test::More;
@@ -32,7 +32,7 @@ sub with_key
 	my ($id, @arguments) = @_;
 	local @ENV{qw(AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY)} = ($id, "$id secret");
 
-	return ctl(@arguments);
+	return (@arguments)->ctl();
 }
 
 my $lost = new_member('lost');
@@ -45,10 +45,10 @@ like(with_key(old => $lost, qw(backup enable --force --repository), $url), qr/^0
 # The passphrase doubles as PgBouncer's password, because edit-config tells whether the members can decrypt a passphrase.
 my $sealed = $lost->{cluster}->key_json('config')->{backup}{cipher_pass};
 my %proxy = (host => '127.0.0.1', port => PatroniCluster::free_port(), database => 'app', username => 'patroni', password => $sealed);
-like(ctl($lost, qw(edit-config --force), map { ('--set', "proxies.pgbouncer.instances.pool.$_=$proxy{$_}") } sort keys %proxy) . ctl($lost, qw(backup now)),
+like($lost->ctl(qw(edit-config --force), map { ('--set', "proxies.pgbouncer.instances.pool.$_=$proxy{$_}") } sort keys %proxy) . $lost->ctl(qw(backup now)),
 	qr/^0 .*Success/s, 'a backup has the password of a proxy');
 archive_segment($lost);
-my $passphrase = ctl($lost, qw(backup key));
+my $passphrase = $lost->ctl(qw(backup key));
 $lost->stop;
 
 # Without --force, a restore ends after its plan.
@@ -59,14 +59,14 @@ like(with_key(old => $new, qw(backup enable --force --repository), $url), qr/^1 
 PatroniCluster::spew("$new->{directory}/patroni.backup", PatroniCluster::slurp("$lost->{directory}/patroni.backup"));
 like(with_key(other => $new, qw(restore --latest)), qr/^Backup: .*using the saved access key/ms, 'a key for something else does not displace the saved one');
 $s3->replace_keys(new => 'new secret');
-like(ctl($new, qw(restore --latest --force)), qr/^1 .*403.*AWS_ACCESS_KEY_ID/s, 'for a revoked key, the hint says how to give another');
+like($new->ctl(qw(restore --latest --force)), qr/^1 .*403.*AWS_ACCESS_KEY_ID/s, 'for a revoked key, the hint says how to give another');
 like(with_key(new => $new, qw(restore --latest --force)), qr/^0 /, '... which is used');
 is($new->sql('TABLE t'), 42, 'the data is back');
-like(ctl($new, qw(backup now)), qr/^0 /, '... and backups continue with the new key');
-is(ctl($new, qw(backup key)), $passphrase, '... and the same passphrase');
+like($new->ctl(qw(backup now)), qr/^0 /, '... and backups continue with the new key');
+is($new->ctl(qw(backup key)), $passphrase, '... and the same passphrase');
 my $recovered = $new->{cluster}->key_json('config')->{proxies}{pgbouncer}{instances}{pool}{password};
-like(ctl($new, qw(edit-config --force --set), "backup.cipher_pass=$sealed"), qr/^1 .*could not decrypt a secret/s, "the lost cluster's key is not known");
-like(ctl($new, qw(edit-config --force --set), "backup.cipher_pass=$recovered"), qr/^0 /, "... but the proxy's password is");
+like($new->ctl(qw(edit-config --force --set), "backup.cipher_pass=$sealed"), qr/^1 .*could not decrypt a secret/s, "the lost cluster's key is not known");
+like($new->ctl(qw(edit-config --force --set), "backup.cipher_pass=$recovered"), qr/^0 /, "... but the proxy's password is");
 
 $s3->replace_keys(newer => 'newer secret');
 like(with_key(newer => $new, qw(backup enable --force)), qr/^0 /, 'a running cluster gets a key as the hint says');

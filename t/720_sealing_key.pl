@@ -11,13 +11,12 @@ use TwoReleases;
 
 plan skip_all => 'release 1.3.0 was not built' unless use_old_release('1.3.0');
 
-my $cluster = PatroniCluster->new('sealing', members => 3, dcs => { LONG_LEASE },
+my $cluster = PatroniCluster->new('sealing', commands => { timeout => 300 }, members => 3, dcs => { LONG_LEASE },
 	config => sub { use_own_server(@_); unshift @{ $_[1]{postgresql}{pg_hba} }, 'host all,replication all samehost scram-sha-256' });
 my ($one, $two, $three) = $cluster->nodes;
 
-sub ctl { my ($node, @words) = @_; return join ' ', PatroniCluster::run_command([ programs_of($node->{release}) . '/patroni_ctl', '-c', $node->{yaml}, @words ], timeout => 300); }
-sub rotate { my ($what) = @_; return ctl($one, qw(rotate-password --force), $what); }
-sub password { my ($node) = @_; return ctl($node, qw(show-password replication)) =~ /^0 (\S+)/ ? $1 : die "no password\n"; }
+sub rotate { my ($what) = @_; return installed_ctl($one, qw(rotate-password --force), $what); }
+sub password { my ($node) = @_; return installed_ctl($node, qw(show-password replication)) =~ /^0 (\S+)/ ? $1 : die "no password\n"; }
 sub file_of { my ($node, $suffix) = @_; return $node->{yaml} =~ s/\.\w+$/$suffix/r; }
 sub key_of { my ($node) = @_; return decode_json(PatroniCluster::slurp(file_of($node, '.secrets')))->{key}; }
 sub stop { my ($node) = @_; $node->stop; return $cluster->delete_key("members/$node->{name}"); }
@@ -58,7 +57,7 @@ $cluster->edit_config({ proxies => { pgbouncer => { password => $cluster->key_js
 ok(opens_state($configured) && opens_config($configured), 'the configured password opens its secrets');
 start_with($two, 'new');
 streams($two, 'the new release reads them');
-like(ctl($two, qw(rotate-password key)), qr/^1 .*"$one->{name}" does not run patroni_bgw 1\.4/s, 'and keeps them readable for the old one');
+like(installed_ctl($two, qw(rotate-password key)), qr/^1 .*"$one->{name}" does not run patroni_bgw 1\.4/s, 'and keeps them readable for the old one');
 
 # --- the migration, while a member is down ---
 
@@ -66,11 +65,11 @@ stop($two);
 $one->stop;
 start_with($one, 'new');
 $cluster->wait_for_leader;
-like(ctl($one, 'check'), qr/rotate-password key/, 'check asks for the migration');
+like(installed_ctl($one, 'check'), qr/rotate-password key/, 'check asks for the migration');
 like(rotate('replication'), qr/^0 /, 'the new release rotates the password');
 ok(!opens_state($configured) && !opens_config($configured), 'the configured password opens nothing');
 ok(opens_state(key_of($one)) && opens_config(key_of($one)), 'the random key does');
-unlike(ctl($one, 'check'), qr/rotate-password key/, 'check is content');
+unlike(installed_ctl($one, 'check'), qr/rotate-password key/, 'check is content');
 unlike($one->sql('SELECT patroni.settings()') . $one->log_text, qr/${\ key_of($one)}/, 'the key is not shown');
 start_with($_, 'new') for $two, $three;
 streams($two, 'the member that was down has the password');
@@ -79,9 +78,9 @@ streams($three, 'and so has a new one with only the configuration file');
 # --- a removal ---
 
 $cluster->settle;
-like(ctl($one, qw(node remove --force), $three->{name}), qr/^0 .*encrypted with a new key/s, 'a node is removed');
+like(installed_ctl($one, qw(node remove --force), $three->{name}), qr/^0 .*encrypted with a new key/s, 'a node is removed');
 ok(!opens_state(key_of($three)) && !opens_config(key_of($three)), 'its key opens nothing');
-like(ctl($three, qw(rotate-password key)), qr/^1 .*could not decrypt/s, 'nor does its identity');
+like(installed_ctl($three, qw(rotate-password key)), qr/^1 .*could not decrypt/s, 'nor does its identity');
 ok(opens_state(key_of($two)) && opens_config(key_of($two)), 'the others have the new key');
 
 # --- after "all", the configuration file is not enough ---
@@ -94,6 +93,6 @@ my $offset = $one->log_size;
 
 start_with($two, 'new');
 $cluster->wait_for('a grant', sub { $one->log_text($offset) =~ /sending the cluster's key/ });
-like(ctl($one, qw(rotate-password --force --timeout 3 replication)), qr/^1 .*"$two->{name}" reports: could not decrypt/s, 'a node that has lost its files cannot open a grant');
+like(installed_ctl($one, qw(rotate-password --force --timeout 3 replication)), qr/^1 .*"$two->{name}" reports: could not decrypt/s, 'a node that has lost its files cannot open a grant');
 
 done_testing();

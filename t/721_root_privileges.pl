@@ -17,7 +17,7 @@ my $hosts = Hosts->new;
 my $etc = '/etc/patroni_bgw';
 my $timer = 'systemctl reset-failed; systemctl start patroni_renew@main';
 
-sub run { my ($command) = @_; return join ' ', $hosts->try_on(1, $command); }
+sub run { my ($command) = @_; return $hosts->run_on(1, $command); }
 sub names { return $hosts->on(1, "openssl x509 -in $etc/main-node.pem -noout -ext subjectAltName"); }
 
 # The original file with one change.

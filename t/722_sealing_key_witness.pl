@@ -6,7 +6,7 @@ use strict;
 use warnings;
 
 use PatroniCluster;
-use SetupCluster qw(setup_cluster ctl_on etcd_leader adapt_to_tests);
+use SetupCluster qw(setup_cluster etcd_leader adapt_to_tests);
 use Test::More;
 
 plan skip_all => 'network namespaces cannot be made' unless PatroniCluster::can_cut_networks();
@@ -20,13 +20,13 @@ $member->start;
 $_->start(program => 'patroni_store') for @witnesses;
 $member->wait_for_log(qr/initialized a new cluster/);
 $late->stop;
-like(ctl_on($member, qw(pause --wait)), qr/^0 /, 'the cluster is paused');
-like(ctl_on($member, qw(rotate-password key)), qr/^0 .*a new key/s, 'it gets a key');
-like(ctl_on($member, qw(resume --wait)), qr/^0 /, 'and is resumed');
+like($member->ctl(qw(pause --wait)), qr/^0 /, 'the cluster is paused');
+like($member->ctl(qw(rotate-password key)), qr/^0 .*a new key/s, 'it gets a key');
+like($member->ctl(qw(resume --wait)), qr/^0 /, 'and is resumed');
 $late->start(program => 'patroni_store');
 $member->wait_for_log(qr/sending the cluster's key to "$late->{host}:/);
 etcd_leader($cluster);
-like(ctl_on($member, qw(rotate-password --force dcs)), qr/^0 .*the password is changed/s, 'the password of the DCS is changed');
-is(ctl_on($late, qw(show-password dcs)), ctl_on($member, qw(show-password dcs)), 'the witness has it');
+like($member->ctl(qw(rotate-password --force dcs)), qr/^0 .*the password is changed/s, 'the password of the DCS is changed');
+is($late->ctl(qw(show-password dcs)), $member->ctl(qw(show-password dcs)), 'the witness has it');
 
 done_testing();

@@ -111,8 +111,7 @@ sub check_names
 	is(scalar(() = $one->rest('/metrics')->{content} =~ /^patroni_master[{].* 1$/mg), $is_new ? 0 : 1, "$who: the metric patroni_master");
 	unlink "$one->{directory}/reloads";
 	$one->{config}{postgresql}{parameters}{work_mem} = '5MB';
-	$one->write_config;
-	$one->reload;
+	$one->reconfigure;
 	return $cluster->is_soon(sub { (calls($one, 'reloads'))[-1] }, "on_reload $primary", "$who: reload");
 }
 

@@ -24,21 +24,13 @@ my %file = (1 => "/etc/patroni/$scope.yml", 2 => '/etc/patroni/config.yml');
 my $address = '10.0.0.100';
 my $apt = DebianPatroni::APT;
 
-sub run_on { my (@arguments) = @_; return join ' ', $hosts->try_on(@arguments); }
-sub sql_on { my ($host, $sql) = @_; return run_on($host, 'cd /; runuser -u postgres -- psql -XAtq -p 5432', input => $sql); }
-
-sub soon
-{
-	my ($what, $pattern, $get) = @_;
-
-	return ok($hosts->wait_for($what, sub { my ($seen) = @_; (${$seen} = $get->()) =~ $pattern }), $what);
-}
+sub sql_on { my ($host, $sql) = @_; return $hosts->run_on($host, 'cd /; runuser -u postgres -- psql -XAtq -p 5432', input => $sql); }
 
 sub has_address
 {
 	my ($host, $what) = @_;
 
-	return soon("$what: only host $host has the address", qr/^$host$/, sub { join ' ', grep { $hosts->on($_, 'ip -brief address') =~ /\Q$address\E/ } 1, 2 });
+	return $hosts->soon("$what: only host $host has the address", qr/^$host$/, sub { join ' ', grep { $hosts->on($_, 'ip -brief address') =~ /\Q$address\E/ } 1, 2 });
 }
 
 sub settled
@@ -46,9 +38,9 @@ sub settled
 	my ($primary, $what) = @_;
 	my $standby = 3 - $primary;
 
-	soon("$what: the standby streams", qr/^0 streaming/, sub { sql_on($primary, 'SELECT state FROM pg_stat_replication') });
+	$hosts->soon("$what: the standby streams", qr/^0 streaming/, sub { sql_on($primary, 'SELECT state FROM pg_stat_replication') });
 	$hosts->wait_for('both members are known to run', sub {
-		2 == (() = run_on($primary, "curl -sf http://10.0.0.$standby:8008/replica > /dev/null && curl -s http://10.0.0.$primary:8008/cluster") =~ /"state": ?"(?:running|streaming)"/g) });
+		2 == (() = $hosts->run_on($primary, "curl -sf http://10.0.0.$standby:8008/replica > /dev/null && curl -s http://10.0.0.$primary:8008/cluster") =~ /"state": ?"(?:running|streaming)"/g) });
 	return has_address($primary, $what);
 }
 
@@ -56,7 +48,7 @@ sub switch_to
 {
 	my ($host, $what) = @_;
 
-	like(run_on($host, "patronictl -c $file{$host} switchover --force --candidate node$host"), qr/Successfully switched over/, $what);
+	like($hosts->run_on($host, "patronictl -c $file{$host} switchover --force --candidate node$host"), qr/Successfully switched over/, $what);
 	return settled($host, $what);
 }
 
@@ -64,8 +56,8 @@ sub swap
 {
 	my ($host, $package, $program) = @_;
 
-	like(run_on($host, "$apt install $package"), qr/^0 /, "host $host installs $package");
-	return soon("and runs $program", qr{^0 /usr/bin/$program}, sub { run_on($host, "readlink /proc/\$(systemctl show -P MainPID $unit{$host})/exe") });
+	like($hosts->run_on($host, "$apt install $package"), qr/^0 /, "host $host installs $package");
+	return $hosts->soon("and runs $program", qr{^0 /usr/bin/$program}, sub { $hosts->run_on($host, "readlink /proc/\$(systemctl show -P MainPID $unit{$host})/exe") });
 }
 
 DebianPatroni::build_repository($hosts);
@@ -108,25 +100,25 @@ settled(1, 'Patroni');
 
 swap(2, 'patroni-bgw-compat', 'patroni_supervisor');
 settled(1, 'the compatibility package alone has replaced a standby');
-like(run_on(2, 'patroni_ctl check'), qr/^1 (?!.*(?:quorum|shared_preload|wal_retrieve)).*migrate the remaining members/s, 'a mixed cluster is only told to continue');
+like($hosts->run_on(2, 'patroni_ctl check'), qr/^1 (?!.*(?:quorum|shared_preload|wal_retrieve)).*migrate the remaining members/s, 'a mixed cluster is only told to continue');
 switch_to(2, 'a switchover to patroni_bgw');
 
-like(run_on(1, "$apt install patroni-bgw"), qr/^0 .*Checking the configuration.*is not installed for this server/s, 'the main package checks the node');
-like(run_on(1, "$apt install patroni-bgw-compat"), qr/^100 .*no service was stopped/s, 'and refuses a swap without the library');
-like(run_on(1, "systemctl is-active $unit{1} && patroni --version"), qr/^0 active\npatroni 3[.]/, 'which has changed nothing');
+like($hosts->run_on(1, "$apt install patroni-bgw"), qr/^0 .*Checking the configuration.*is not installed for this server/s, 'the main package checks the node');
+like($hosts->run_on(1, "$apt install patroni-bgw-compat"), qr/^100 .*no service was stopped/s, 'and refuses a swap without the library');
+like($hosts->run_on(1, "systemctl is-active $unit{1} && patroni --version"), qr/^0 active\npatroni 3[.]/, 'which has changed nothing');
 $hosts->on(1, "$apt install postgresql-$major-patroni-bgw");
 swap(1, 'patroni-bgw-compat', 'patroni_supervisor');
 settled(2, 'both members are swapped');
 switch_to(1, 'a switchover between them');
-like(run_on(1, 'curl -s http://10.0.0.1:8008/metrics'), qr/^patroni_master[{].* 1$/m, 'the old metric exists');
-like(run_on(1, 'patronictl list'), qr/^0 .*Replica +\| running .*/s, 'patronictl finds the file, and has the table of 3.0');
-like(run_on(1, 'PATRONI_COMPAT_VERSION=4.0.7 patronictl list'), qr/^0 .*Replica +\| streaming/s, 'or that of another version');
+like($hosts->run_on(1, 'curl -s http://10.0.0.1:8008/metrics'), qr/^patroni_master[{].* 1$/m, 'the old metric exists');
+like($hosts->run_on(1, 'patronictl list'), qr/^0 .*Replica +\| running .*/s, 'patronictl finds the file, and has the table of 3.0');
+like($hosts->run_on(1, 'PATRONI_COMPAT_VERSION=4.0.7 patronictl list'), qr/^0 .*Replica +\| streaming/s, 'or that of another version');
 
 $hosts->on(1, "systemctl stop $unit{1}");
 has_address(2, "the primary's service is stopped");
 $hosts->on(1, "systemctl start $unit{1}");
 settled(2, 'it is started again');
-like(run_on(1, "patroni_ctl restart $scope --rolling --force"), qr/^0 .*Success/s, 'a rolling restart understands the old role');
+like($hosts->run_on(1, "patroni_ctl restart $scope --rolling --force"), qr/^0 .*Success/s, 'a rolling restart understands the old role');
 my $primary = sql_on(1, 'SELECT pg_is_in_recovery()') =~ /^0 f/ ? 1 : 2;
 
 settled($primary, 'after it');
@@ -138,52 +130,52 @@ my $own = 'ip -brief address | awk \'/ 10.0.0.2\// { sub("@.*", "", $1); print $
 my $interface = $hosts->on(2, $own);
 
 $hosts->on(1, q{cd /; runuser -u postgres -- psql -c 'ALTER ROLE replicator NOLOGIN' -c 'SELECT pg_terminate_backend(pid) FROM pg_stat_replication'});
-soon("the supervisor's hints name its unit", qr/journalctl -u patroni\@$scope"/, sub { run_on(1, 'curl -s http://10.0.0.1:8008/overview') });
-like(run_on(2, 'patroni_ctl check'), qr/^1 (?!.*patroni_supervisor@).*journalctl -u patroni$/ms, 'and so do those of patroni_ctl');
+$hosts->soon("the supervisor's hints name its unit", qr/journalctl -u patroni\@$scope"/, sub { $hosts->run_on(1, 'curl -s http://10.0.0.1:8008/overview') });
+like($hosts->run_on(2, 'patroni_ctl check'), qr/^1 (?!.*patroni_supervisor@).*journalctl -u patroni$/ms, 'and so do those of patroni_ctl');
 sql_on(1, 'ALTER ROLE replicator LOGIN');
 settled(1, 'replication is allowed again');
 
 $hosts->on(2, "systemctl stop $unit{2}");
 $hosts->on(2, "ip address del $interface; systemctl start $unit{2}");
-soon('a member waits for its address', qr/waiting until "10.0.0.2" is an address/, sub { run_on(2, "journalctl -u $unit{2}") });
+$hosts->soon('a member waits for its address', qr/waiting until "10.0.0.2" is an address/, sub { $hosts->run_on(2, "journalctl -u $unit{2}") });
 $hosts->on(2, "ip address add $interface");
 settled(1, 'the address has come');
 is($hosts->on(2, "systemctl show -P NRestarts $unit{2}"), 0, 'the supervisor has not exited meanwhile');
-like(run_on(1, 'patroni --version; patronictl version; patroni_ctl version'), qr/^0 patroni (\S+)\npatronictl version \1\npatroni_ctl version 1[.]/,
+like($hosts->run_on(1, 'patroni --version; patronictl version; patroni_ctl version'), qr/^0 patroni (\S+)\npatronictl version \1\npatroni_ctl version 1[.]/,
 	"Patroni's two names print one version");
 
-like(run_on(2, "cd /; PGPASSWORD=rep-pass runuser -u postgres -- /usr/share/patroni/pg_clonecluster_patroni --scope=9-older --datadir=/var/lib/postgresql/older"
+like($hosts->run_on(2, "cd /; PGPASSWORD=rep-pass runuser -u postgres -- /usr/share/patroni/pg_clonecluster_patroni --scope=9-older --datadir=/var/lib/postgresql/older"
 	  . " '--connstring=host=10.0.0.1 user=replicator' && pg_lsclusters && pg_dropcluster $major older"), qr/^0 .*^$major +older/ms,
 	"Debian's replica method takes the version from the source, not from the scope");
 $hosts->on(2, 'mv /usr/share/patroni/pg_createcluster_patroni /root; install /bin/false /usr/share/patroni/pg_createcluster_patroni');
-like(run_on(1, "patroni_ctl reinit $scope node2 --force --wait"), qr/^0 .*Reinitialize is completed/s, 'reinit ends with data although the method fails');
+like($hosts->run_on(1, "patroni_ctl reinit $scope node2 --force --wait"), qr/^0 .*Reinitialize is completed/s, 'reinit ends with data although the method fails');
 $hosts->on(2, 'mv /root/pg_createcluster_patroni /usr/share/patroni');
 settled(1, 'after reinit');
 
 # --- and back ---
 
-like(run_on(2, "dpkg --force-depends --remove postgresql-$major-patroni-bgw"), qr/^0 .*cannot start again without it/s,
+like($hosts->run_on(2, "dpkg --force-depends --remove postgresql-$major-patroni-bgw"), qr/^0 .*cannot start again without it/s,
 	'removing the library of a running server is a warning');
-like(run_on(2, 'patroni_ctl check'), qr/^1 .*node2: it would not start again: .*patroni_bgw.so was removed/s, 'and a problem for "check"');
+like($hosts->run_on(2, 'patroni_ctl check'), qr/^1 .*node2: it would not start again: .*patroni_bgw.so was removed/s, 'and a problem for "check"');
 $hosts->on(2, "$apt --fix-broken install");
-my ($turn_on) = run_on(1, 'patroni_ctl check') =~ /^ +(patroni_ctl edit-config $scope .*)/m;
+my ($turn_on) = $hosts->run_on(1, 'patroni_ctl check') =~ /^ +(patroni_ctl edit-config $scope .*)/m;
 my $page = ManualPage->new('docs/migrate-from-patroni.md', $major);
 
 is($turn_on, $page->fetch('Turning on the new features', 'patroni_ctl edit-config') =~ s/demo/$scope/r =~ s/ --pg wal_level=logical//r, 'check prints the command of the manual');
 $hosts->on(1, $turn_on =~ s/=2s/=10s/r . ' --force');
-$hosts->wait_for('the setting has arrived', sub { run_on(2, "cat /var/lib/postgresql/$major/swap/patroni.dynamic.json") =~ /heartbeat_timeout/ });
-like(run_on(2, "$apt install patroni"), qr/^100 .*Patroni ignores heartbeats/s, 'a rollback is refused for what Patroni lacks');
+$hosts->wait_for('the setting has arrived', sub { $hosts->run_on(2, "cat /var/lib/postgresql/$major/swap/patroni.dynamic.json") =~ /heartbeat_timeout/ });
+like($hosts->run_on(2, "$apt install patroni"), qr/^100 .*Patroni ignores heartbeats/s, 'a rollback is refused for what Patroni lacks');
 $hosts->on(2, q{cd /root; mkdir -p old/DEBIAN; dpkg-deb --field /usr/repository/patroni-bgw_* | sed 's/^Version.*/Version: 1.1.0+deb12/' > old/DEBIAN/control;}
 	  . ' dpkg-deb -b old patroni-bgw_old.deb');
-like(run_on(2, "$apt --allow-downgrades install /root/patroni-bgw_old.deb"), qr/^100 .*version 1.1.0 ignores heartbeats.*instead of "master"/s,
+like($hosts->run_on(2, "$apt --allow-downgrades install /root/patroni-bgw_old.deb"), qr/^100 .*version 1.1.0 ignores heartbeats.*instead of "master"/s,
 	'and so is a downgrade, also for the recorded version of Patroni');
 sql_on(1, "SELECT pg_create_logical_replication_slot('changes', 'pgoutput')");
-like(run_on(1, "patroni_supervisor --check-downgrade=1.4.0 $file{1}"), qr/^1 .*: changes: version 1.4.0 would drop/s, 'a logical slot that would be lost is named');
+like($hosts->run_on(1, "patroni_supervisor --check-downgrade=1.4.0 $file{1}"), qr/^1 .*: changes: version 1.4.0 would drop/s, 'a logical slot that would be lost is named');
 $hosts->on(1, $page->fetch('Rolling back', 'patroni_ctl edit-config') . q{ --force --set 'slots.changes={type: logical, database: postgres, plugin: pgoutput}'});
-$hosts->wait_for('the setting is gone', sub { run_on($_, "cat /var/lib/postgresql/$major/swap/patroni.dynamic.json") !~ /heartbeat_timeout/ }) for 1, 2;
+$hosts->wait_for('the setting is gone', sub { $hosts->run_on($_, "cat /var/lib/postgresql/$major/swap/patroni.dynamic.json") !~ /heartbeat_timeout/ }) for 1, 2;
 swap(2, 'patroni', 'python3');
 settled(1, 'a standby runs Patroni again');
-soon('it is synchronous', qr/Sync Standby/, sub { run_on(1, 'patroni_ctl list') });
+$hosts->soon('it is synchronous', qr/Sync Standby/, sub { $hosts->run_on(1, 'patroni_ctl list') });
 switch_to(2, 'a switchover to Patroni');
 swap(1, 'patroni', 'python3');
 settled(2, 'both members run Patroni again');

@@ -57,8 +57,7 @@ sub set_rules
 	for my $node ($one, $two)
 	{
 		$node->{config}{postgresql}{pg_hba} = [@rules];
-		$node->write_config;
-		$node->reload;
+		$node->reconfigure;
 		$node->wait_for_sql('SELECT count(*) = ' . @rules . ' FROM pg_hba_file_rules');
 	}
 	return;

@@ -23,21 +23,19 @@ my ($proxy, $app) = (21, 50);
 my $psql = '/usr/lib/postgresql/' . Hosts::major() . '/bin/psql -XAtq -v ON_ERROR_STOP=1';
 my ($leader, $observer, %route) = (undef, 1);
 
-sub sql
+sub force_sql
 {
 	my ($text, $database) = @_;
 
 	return $hosts->on($leader, "cd /; PGOPTIONS='-c default_transaction_read_only=off' runuser -u postgres -- $psql " . ($database // 'postgres'), input => $text);
 }
 
-sub configure { my (@pairs) = @_; return $hosts->on(1, join ' -s ', 'patroni_ctl edit-config --force', @pairs); }
-
 # The exit status, which is 124 if the client hangs, and the messages.
 sub write_through
 {
 	my ($route) = @_;
 
-	return join ' ', $hosts->try_on($app, "PGPASSWORD=secret timeout 5 $psql '$route{$route}' -c 'INSERT INTO t VALUES (1)'");
+	return $hosts->run_on($app, "PGPASSWORD=secret timeout 5 $psql '$route{$route}' -c 'INSERT INTO t VALUES (1)'");
 }
 
 sub health
@@ -52,7 +50,7 @@ sub await { my ($what, $pattern, $get) = @_; return $hosts->wait_for($what, sub 
 
 # Each of these returns two functions: the fault and its repair.
 sub twice { my ($run, $fault, $repair) = @_; return (sub { $run->($fault) }, sub { $run->($repair) }); }
-sub statements { my (@texts) = @_; return twice(\&sql, @texts); }
+sub statements { my (@texts) = @_; return twice(\&force_sql, @texts); }
 sub shell { my ($host, @commands) = @_; return twice(sub { $hosts->on($host, $_[0]) }, @commands); }
 sub setting { my ($name, $value) = @_; return statements(map { "ALTER SYSTEM $_; SELECT pg_reload_conf()" } "SET $name = '$value'", "RESET $name"); }
 sub default_of { my ($object, $setting) = @_; return statements("ALTER $object SET $setting", "ALTER $object RESET ALL"); }
@@ -106,15 +104,15 @@ for my $host (2, 3)
 $hosts->copy(1, '/etc/patroni_bgw/main.ca.crt', $app, '/etc/patroni_bgw');
 await('the cluster is initialized', qr/^ttl:/m, sub { ($hosts->try_on(1, 'patroni_ctl show-config'))[1] });
 # time limits for a busy machine
-configure('ttl=30', 'retry_timeout=10', 'heartbeat_timeout=10s', 'loop_wait=2');
+$hosts->configure('ttl=30', 'retry_timeout=10', 'heartbeat_timeout=10s', 'loop_wait=2');
 $hosts->wait_for('all members are up', sub { (health()->{members_up} // 0) == @nodes && summary() eq 'healthy' });
 # The harder case: the first host of the connection string is a standby.
 $hosts->on(1, 'patroni_ctl switchover --force') if health()->{leader} eq '10.0.0.1';
 await('another member leads', qr/[23]$/, sub { health()->{leader} // '' });
 ($leader) = health()->{leader} =~ /(\d)$/;
 $observer = $leader % @nodes + 1;
-sql(q{CREATE USER app PASSWORD 'secret'; CREATE DATABASE app OWNER app;});
-sql('SET ROLE app; CREATE TABLE t (i int)', 'app');
+force_sql(q{CREATE USER app PASSWORD 'secret'; CREATE DATABASE app OWNER app;});
+force_sql('SET ROLE app; CREATE TABLE t (i int)', 'app');
 
 $hosts->on($proxy, 'cat > /etc/haproxy/local.cfg', input => "global\n setenv CONNECT_TIMEOUT 1s\n");
 for my $type (qw(haproxy pgbouncer))
@@ -128,8 +126,8 @@ for my $type (qw(haproxy pgbouncer))
 $hosts->on($_, 'patroni_ctl renew-certificate') for @nodes;
 $_ .= ' dbname=app user=app' for values %route;
 
-my $data = sql('SHOW data_directory');
-my $table = "$data/" . sql(q{SELECT pg_relation_filepath('t')}, 'app');
+my $data = force_sql('SHOW data_directory');
+my $table = "$data/" . force_sql(q{SELECT pg_relation_filepath('t')}, 'app');
 my $directory = $table =~ s{/\d+$}{}r;
 my $server = "primary/10.0.0.$leader";
 my $read_only = 'default_transaction_read_only';
@@ -144,13 +142,13 @@ sub wraparound
 	my $file;
 
 	return (sub {
-		my $xid = sql('SELECT txid_current()') + 2**31 + 2_900_000;
+		my $xid = force_sql('SELECT txid_current()') + 2**31 + 2_900_000;
 
-		$file = "$data/" . sql(q{CREATE TABLE old (); SELECT pg_relation_filepath('old')}, 'app');
+		$file = "$data/" . force_sql(q{CREATE TABLE old (); SELECT pg_relation_filepath('old')}, 'app');
 		$hosts->on($leader, "yes | head -c 8192 >> $file");
-		sql("UPDATE pg_class SET relfrozenxid = '$xid' WHERE relname = 'old'; UPDATE pg_database SET datfrozenxid = '$xid' WHERE datname = 'app'", 'app');
-		sql('VACUUM FREEZE', 'template1');
-	}, sub { sql('SET zero_damaged_pages = on; VACUUM', 'app') });
+		force_sql("UPDATE pg_class SET relfrozenxid = '$xid' WHERE relname = 'old'; UPDATE pg_database SET datfrozenxid = '$xid' WHERE datname = 'app'", 'app');
+		force_sql('VACUUM FREEZE', 'template1');
+	}, sub { force_sql('SET zero_damaged_pages = on; VACUUM', 'app') });
 }
 
 # The name, what the client reports, the reason, the fault and the repair.
@@ -168,14 +166,14 @@ my %ways = (
 		[ 'renamed database', qr/"app" does not exist/, 'writes_fail', statements('ALTER DATABASE app RENAME TO other', 'ALTER DATABASE other RENAME TO app') ],
 		[ 'missing library', qr/could not access file/, 'clients_rejected', default_of('DATABASE app', 'session_preload_libraries = missing') ],
 		[ 'missing PG_VERSION', qr/not a valid data directory/, 'writes_fail', hidden("$directory/PG_VERSION") ],
-		[ 'missing table file', qr/could not open file/, 'writes_fail', both((sub { sql('CHECKPOINT') }) x 2, hidden($table)) ],
+		[ 'missing table file', qr/could not open file/, 'writes_fail', both((sub { force_sql('CHECKPOINT') }) x 2, hidden($table)) ],
 		[ 'pg_hba.conf', qr/pg_hba.conf rejects/, 'clients_rejected',
-			shell($leader, map { "sed -i '$_' " . sql('SHOW hba_file') . "; kill -HUP \$(head -n 1 $data/postmaster.pid)" } '1i host all app all reject', '/app all reject/d') ],
+			shell($leader, map { "sed -i '$_' " . force_sql('SHOW hba_file') . "; kill -HUP \$(head -n 1 $data/postmaster.pid)" } '1i host all app all reject', '/app all reject/d') ],
 		[ 'untrusted certificate', qr/certificate verify failed/, 'writes_fail', both(setting('ssl_cert_file', 'other.crt'), setting('ssl_key_file', 'other.key')) ],
 		[ 'locked pg_authid', $hangs, 'sessions_blocked', sessions('local', 1, 'BEGIN; LOCK pg_authid') ],
 		[ 'locked pg_class', $hangs, 'sessions_blocked', sessions('local', 1, 'BEGIN; LOCK pg_class') ],
 		[ 'max_locks_per_transaction', qr/out of shared memory/, 'locks_exhausted', sessions('local', 1, 'SELECT pg_advisory_lock(g) FROM generate_series(1, 1000000) g') ],
-		[ 'max_connections', qr/slots are reserved|too many clients/, 'connections_exhausted', sessions('local', sql('SHOW max_connections') - 3, 'SELECT') ],
+		[ 'max_connections', qr/slots are reserved|too many clients/, 'connections_exhausted', sessions('local', force_sql('SHOW max_connections') - 3, 'SELECT') ],
 		[ 'wraparound', qr/not accepting commands/, 'wraparound', wraparound() ],
 	],
 	haproxy => [

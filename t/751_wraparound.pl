@@ -4,7 +4,6 @@
 use strict;
 use warnings;
 
-use Backups qw(ctl);
 use PatroniCluster;
 use Test::More;
 
@@ -18,7 +17,7 @@ my $leader = $cluster->settle;
 
 sub writes { return ($leader->try_sql('SELECT txid_current()'))[0] == 0; }
 sub vacuum { return join ' ', PatroniCluster::run_command([ qw(vacuumdb --all --maintenance-db), "host=$cluster->{sockets} port=$leader->{port} user=postgres dbname=postgres" ], timeout => 120); }
-sub succeeds { my ($command, @more) = @_; return like(ctl($leader, $command, '--force', $cluster->{scope}, @more), qr/^0 /, "$command succeeds"); }
+sub succeeds { my ($command, @more) = @_; return like($leader->ctl($command, '--force', $cluster->{scope}, @more), qr/^0 /, "$command succeeds"); }
 
 sub as_postgres
 {
@@ -77,7 +76,7 @@ ok(writes(), 'writes are accepted just before the limit');
 $leader->try_sql('SET client_min_messages = error; SET log_min_messages = error; SET synchronous_commit = off;' . 'BEGIN; SELECT txid_current(); COMMIT;' x 1000);
 ok(!writes(), 'and rejected at the limit');
 reports('down', 'wraparound', qr/rejects commands that need a new transaction ID/);
-unlike(ctl($leader, 'check'), qr/$leader->{name} accepts writes|^0 /, 'check agrees');
+unlike($leader->ctl('check'), qr/$leader->{name} accepts writes|^0 /, 'check agrees');
 is($cluster->leader, $leader, 'there is no failover');
 
 like(vacuum(), qr/invalid page/, 'VACUUM fails on the damaged table');

@@ -4,7 +4,6 @@
 use strict;
 use warnings;
 
-use Backups qw(ctl);
 use DBI;
 use PatroniCluster;
 use Test::More;
@@ -17,7 +16,7 @@ $cluster->start;
 my $leader = $cluster->settle;
 
 sub admin { my (@statements) = @_; return map { $leader->sql("BEGIN READ WRITE; $_; COMMIT") } @statements; }
-sub edit { my @pairs = @_; return ctl($leader, 'edit-config', '--force', map { ('--pg', $_) } @pairs); }
+sub edit { my @pairs = @_; return $leader->ctl('edit-config', '--force', map { ('--pg', $_) } @pairs); }
 
 sub client
 {
@@ -90,14 +89,14 @@ becomes('degraded refused read_only_default', 'a read-only default is reported')
 is($leader->sql($next_xid), $before, 'finding that out takes no transaction ID');
 
 # The first reader of a changed catalog page may prune it or set hint bits, as the probe just has.
-ctl($leader, 'check');
+$leader->ctl('check');
 my $start = $leader->sql('SELECT pg_current_wal_insert_lsn()');
 
 edit('default_transaction_read_only=null');
 becomes('healthy accepted', 'the probe runs again');
 edit('default_transaction_read_only=on');
 becomes('degraded refused read_only_default', '... and once more');
-like(ctl($leader, 'check'), qr/starts sessions as read-only/, 'the checks run');
+like($leader->ctl('check'), qr/starts sessions as read-only/, 'the checks run');
 
 # The message marks the end.  PostgreSQL's background writer logs RUNNING_XACTS after earlier writes.
 my ($end) = admin(q{SELECT pg_logical_emit_message(true, 'test', '')});
@@ -112,8 +111,8 @@ for my $object ('DATABASE app', 'ROLE app')
 	becomes('degraded refused read_only_default', '... until that is reset');
 }
 is(join(' ', $leader->rest('/primary')->{status}, map { $_->rest('/replica')->{status} } $cluster->standbys), '200 200', 'the routing remains');
-like(ctl($leader, 'switchover', '--force', $cluster->{scope}), qr/^0 /, 'a switchover works');
-like(ctl($leader, 'restart', '--rolling', '--force', $cluster->{scope}), qr/^0 /, 'a rolling restart works');
+like($leader->ctl('switchover', '--force', $cluster->{scope}), qr/^0 /, 'a switchover works');
+like($leader->ctl('restart', '--rolling', '--force', $cluster->{scope}), qr/^0 /, 'a rolling restart works');
 $leader = $cluster->leader;
 becomes('degraded refused read_only_default', 'the next primary reports the same');
 edit('default_transaction_read_only=null');
@@ -130,6 +129,6 @@ $leader->wait_for_log(qr/SSL configuration was not reloaded/, $offset);
 becomes('healthy accepted', 'with the command it does not, although the reload still fails');
 
 admin('DROP SCHEMA IF EXISTS patroni CASCADE');
-like(ctl($leader, $_), qr/CREATE EXTENSION patroni_bgw/, "$_ names the remedy for a missing extension") for qw(explain events);
+like($leader->ctl($_), qr/CREATE EXTENSION patroni_bgw/, "$_ names the remedy for a missing extension") for qw(explain events);
 
 done_testing();

@@ -5,7 +5,7 @@
 use strict;
 use warnings;
 
-use Backups qw(archive_segment ctl small_wal wait_for_backups);
+use Backups qw(archive_segment small_wal wait_for_backups);
 use Digest::SHA qw(sha1_hex);
 use List::Util qw(all);
 use PatroniCluster;
@@ -105,8 +105,8 @@ $primary->wait_for_log(qr/"$backlog[1]" failed too many times/);
 is(states(), 'A---', 'by default, segments are sent one at a time');
 remove_obstacle($obstacle);
 archive_segment($primary);
-like(ctl($primary, 'check'), qr/--set backup.archive_window=16/, '... and check recommends a window');
-like(ctl($primary, qw(edit-config --force --set), "backup.archive_window=$WINDOW"), qr/^0 /, 'it is turned on');
+like($primary->ctl('check'), qr/--set backup.archive_window=16/, '... and check recommends a window');
+like($primary->ctl(qw(edit-config --force --set), "backup.archive_window=$WINDOW"), qr/^0 /, 'it is turned on');
 $cluster->settle;
 $primary->sql("SELECT pg_stat_reset_shared('archiver')");
 make_backlog(14);
@@ -121,7 +121,7 @@ $primary->wait_for_log(qr/"$backlog[2]" failed too many times/);
 is(states(), 'AA-sss---', 'nothing after a failing segment is acknowledged, and nothing beyond its window is sent');
 like($primary->wait_for_finding('archive_failing'), qr/$backlog[2]/, '... and the verdict names it');
 ok(!$primary->findings->{archive_gap}, '... but reports no gap');
-like(ctl($primary, qw(backup verify)), qr/^1 .*could not check/s, '... and a verification does not blame the backup');
+like($primary->ctl(qw(backup verify)), qr/^1 .*could not check/s, '... and a verification does not blame the backup');
 remove_obstacle($obstacle);
 catches_up('archiving continues after the repair');
 
@@ -194,16 +194,16 @@ remove_obstacle($obstacle);
 utime time - 60, time - 60, files_of($backlog[5]);    # no longer in transit
 my $rescue = new_host('rescue');
 
-like(ctl($rescue, qw(restore --latest --force)), qr/^1 .*$backlog[3] is not in the repository.*--accept-data-loss/s, 'a restore on a new host reports the gap');
-like(ctl($rescue, qw(restore --latest --force --accept-data-loss)), qr/^0 /, '... which can be accepted');
+like($rescue->ctl(qw(restore --latest --force)), qr/^1 .*$backlog[3] is not in the repository.*--accept-data-loss/s, 'a restore on a new host reports the gap');
+like($rescue->ctl(qw(restore --latest --force --accept-data-loss)), qr/^0 /, '... which can be accepted');
 is($rescue->sql('SELECT count(*) FROM t'), $rows{ $backlog[2] }, '... and it has all that was acknowledged');
 $rescue->kill9;
 $_->start for $cluster->nodes;
 $primary = $cluster->settle;
 catches_up('if the hosts return, the gap is filled');
 is(join(' ', grep { /archive_gap|rolled_back/ } keys %{ $primary->findings }), '', '... and is not taken for a rollback');
-like(ctl($primary, qw(backup verify)), qr/^0 /, 'the WAL of all these windows can be replayed');
-like(ctl($primary, qw(backup now)), qr/^0 /, '... and backups continue');
+like($primary->ctl(qw(backup verify)), qr/^0 /, 'the WAL of all these windows can be replayed');
+like($primary->ctl(qw(backup now)), qr/^0 /, '... and backups continue');
 
 # --- a restore during a window, and a takeover ---
 
@@ -222,13 +222,13 @@ archive_segment($primary);
 
 $obstacle = make_backlog(9, hang => 2);
 becomes('sA-sss---', 'a last window hangs');
-like(ctl($successor, qw(backup enable --take-over --force)), qr/^0 /, 'the restored cluster takes the repository over');
+like($successor->ctl(qw(backup enable --take-over --force)), qr/^0 /, 'the restored cluster takes the repository over');
 my $offset = $primary->log_size;
 
 remove_obstacle($obstacle);
 $cluster->wait_for('the former owner has noticed', sub { $primary->log_text($offset) =~ /another cluster owns/ || !is_ready($backlog[-1]) });
 is(join('', map { files_of($_) ? 's' : '-' } @backlog), 'ss-sss---', 'the former owner begins no further window');
-like(ctl($successor, qw(backup verify)), qr/^0 /, "... and its gap does not harm the new owner's backup");
+like($successor->ctl(qw(backup verify)), qr/^0 /, "... and its gap does not harm the new owner's backup");
 
 ok((all { my $segment = $_; all { /-$checksums{$segment}/ } files_of($segment) } keys %checksums), "the archive has only the primaries' versions");
 done_testing();

@@ -10,7 +10,7 @@ use TwoReleases;
 plan skip_all => 'release 1.6.0 is not built' unless use_old_release('1.6.0');
 
 local $ENV{PATRONI_TEST_PROFILE} = 'setup';
-my $cluster = PatroniCluster->new('mixed', config => \&use_own_server);
+my $cluster = PatroniCluster->new('mixed', commands => { timeout => 180 }, config => \&use_own_server);
 my ($leader, $new, $old) = $cluster->nodes;
 
 install($_, 'new') for $leader, $new;
@@ -32,16 +32,14 @@ for my $pair ([ $new, $old ], [ $old, $new ])
 	$cluster->settle;
 }
 
-sub ctl { my (@words) = @_; return join ' ', $cluster->patroni_ctl(@words); }
-
-ctl(qw(edit-config --force --pg max_connections=150));
+$cluster->ctl(qw(edit-config --force --pg max_connections=150));
 $leader->wait_for_sql('SELECT count(*) = 3 FROM patroni.member WHERE pending_restart');
-like(ctl(qw(restart --pending --force), $cluster->{scope}), qr/^0 (?:.*Success: restart){3}/s, 'standbys that restart automatically after the primary are no failure');
+like($cluster->ctl(qw(restart --pending --force), $cluster->{scope}), qr/^0 (?:.*Success: restart){3}/s, 'standbys that restart automatically after the primary are no failure');
 is($_->sql('SHOW max_connections'), 150, "$_->{name} has the new limit") for $cluster->nodes;
 
 $old->freeze('supervisor');
 $leader->sql('SELECT patroni.rolling_restart(pending => true)');
-like(ctl(qw(restart --rolling --force), $cluster->{scope}), qr/^1 .*A rolling restart is in progress/s, 'a different rolling restart is not followed');
+like($cluster->ctl(qw(restart --rolling --force), $cluster->{scope}), qr/^1 .*A rolling restart is in progress/s, 'a different rolling restart is not followed');
 $leader->sql('SELECT patroni.cancel_rolling_restart()');
 $old->thaw;
 
@@ -56,7 +54,7 @@ is($leader->rest('/patroni')->{json}{tags}{color}, 'blue', 'a member whose serve
 my $warning = qr/not ready: stopped waiting for the cluster to have a leader/;
 
 like(join(' ', $new->try_sql("SELECT patroni.restart('$old->{name}')")), qr/^0 restart of .*WARNING: .*$warning/s, 'without a primary, SQL succeeds with a warning');
-like(ctl(qw(restart --force), $cluster->{scope}, $new->{name}), qr/^0 .*Success: restart.*$warning/s, 'patroni_ctl does too');
+like($cluster->ctl(qw(restart --force), $cluster->{scope}, $new->{name}), qr/^0 .*Success: restart.*$warning/s, 'patroni_ctl does too');
 my $response = $new->rest('/restart', method => 'POST', body => {}, timeout => 120);
 
 is("$response->{status} $response->{content}", '200 restarted successfully', 'REST keeps the response of Patroni');

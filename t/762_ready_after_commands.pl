@@ -8,8 +8,7 @@ use PatroniCluster;
 use RandomCommands;
 use Test::More;
 
-sub ctl { my ($node, @words) = @_; return join ' ', PatroniCluster::run_command([ qw(patroni_ctl -c), $node->{yaml}, @words, '--force' ], timeout => 300); }
-sub succeeds { my ($node, @words) = @_; return like(ctl($node, @words), qr/\A0 (?!.*(?:not ready|Failed))/s, "@words"); }
+sub succeeds { my ($node, @words) = @_; return like($node->ctl(@words, '--force'), qr/\A0 (?!.*(?:not ready|Failed))/s, "@words"); }
 
 sub sync_standby_of
 {
@@ -19,7 +18,7 @@ sub sync_standby_of
 }
 
 subtest 'one site' => sub {
-	my $cluster = PatroniCluster->new('ready', dcs => { LONG_LEASE, synchronous_mode => JSON::PP::true }, config => sub { $_[1]{restapi}{allowlist} = ['127.0.0.0/8'] });
+	my $cluster = PatroniCluster->new('ready', commands => { timeout => 300 }, dcs => { LONG_LEASE, synchronous_mode => JSON::PP::true }, config => sub { $_[1]{restapi}{allowlist} = ['127.0.0.0/8'] });
 
 	$cluster->start;
 	my $primary = $cluster->settle;
@@ -42,7 +41,7 @@ subtest 'one site' => sub {
 	succeeds($primary, 'start-cluster');
 
 	$primary->sql('ALTER ROLE replicator NOLOGIN');
-	like(ctl($primary, 'switchover'), qr/\A0 .*Successfully switched over.*not ready: (?:.*"node\d" to ){2}/s, 'a switchover names both standbys that cannot log in');
+	like($primary->ctl('switchover', '--force'), qr/\A0 .*Successfully switched over.*not ready: (?:.*"node\d" to ){2}/s, 'a switchover names both standbys that cannot log in');
 	$cluster->leader->sql('SET synchronous_commit = local; ALTER ROLE replicator LOGIN');
 	$primary = $cluster->settle;
 
@@ -54,11 +53,11 @@ subtest 'one site' => sub {
 };
 
 subtest 'two sites' => sub {
-	my $witness = PatroniCluster->new('witness', members => 0);
+	my $witness = PatroniCluster->new('witness', commands => { timeout => 300 }, members => 0);
 	my $site = sub {
 		my ($name) = @_;
 
-		return PatroniCluster->new($name, members => 2, dcs => { LONG_LEASE, synchronous_mode => JSON::PP::true }, config => sub {
+		return PatroniCluster->new($name, commands => { timeout => 300 }, members => 2, dcs => { LONG_LEASE, synchronous_mode => JSON::PP::true }, config => sub {
 			$_[1]{multisite} = { name => $name, scope => 'witness', mode => 'manual', ttl => 180, etcd3 => { hosts => "127.0.0.1:$witness->{etcd_port}" } };
 		});
 	};

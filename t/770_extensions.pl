@@ -8,7 +8,7 @@ use warnings;
 
 use JSON::PP qw(decode_json);
 use PatroniCluster;
-use SetupCluster qw(setup_cluster ctl_on adapt_to_tests);
+use SetupCluster qw(setup_cluster adapt_to_tests);
 use Test::More;
 
 plan skip_all => 'needs scripts/with-extensions.sh' unless $ENV{PATRONI_TEST_EXTENSIONS};
@@ -41,7 +41,6 @@ for my $node (@nodes)
 		PatroniCluster::slurp($node->{yaml}) =~ s{bin_dir: .*\n.*data_dir: .*}{bin_dir: $node->{directory}/$from/bin\n  data_dir: $node->{data_directory}}r);
 }
 
-sub ctl { my ($node, @words) = @_; my $said = ctl_on($node, @words); note($said); return $said; }
 sub is_writable { my ($node) = @_; return ($node->try_sql('SHOW transaction_read_only', timeout => 5))[1] eq 'off'; }
 
 # The primary, once the cluster is healthy and has a backup.
@@ -49,9 +48,9 @@ sub settle
 {
 	my $said;
 
-	$cluster->wait_for('check passes', sub { ($said = ctl_on($nodes[0], 'check')) =~ /^0 .*Members: 3,/s }, every_ms => 3000, timeout => 240, or_undef => 1)
+	$cluster->wait_for('check passes', sub { ($said = $nodes[0]->ctl('check')) =~ /^0 .*Members: 3,/s }, every_ms => 3000, timeout => 240, or_undef => 1)
 	  or die "check does not pass: $said\n";
-	$cluster->wait_for('there is a backup', sub { ctl_on($nodes[0], qw(backup list)) =~ /\d{8}-\d{6}F/ }, every_ms => 2000, timeout => 300);
+	$cluster->wait_for('there is a backup', sub { $nodes[0]->ctl(qw(backup list)) =~ /\d{8}-\d{6}F/ }, every_ms => 2000, timeout => 300);
 	return $cluster->wait_for('a member accepts writes', sub { (grep { is_writable($_) } @nodes)[0] });
 }
 
@@ -170,19 +169,19 @@ $former->start;
 settle();
 like($former->log_text($offset), qr/pg_rewind/, 'the former primary is rewound');
 unlike($former->log_text($offset), qr/cloning/, '... and not cloned');
-like(ctl($primary, qw(switchover --force --candidate), $former->{host}), qr/^0 /, '... and becomes the primary again');
+like($primary->ctl(qw(switchover --force --candidate), $former->{host}), qr/^0 /, '... and becomes the primary again');
 is($primary = settle(), $former, '... which it remains');
 all_works($primary, 'after a rewind');
 
 # --- a copy and a restore ---
 
-like(ctl($primary, qw(backup now)), qr/^0 /, 'a backup is taken');
+like($primary->ctl(qw(backup now)), qr/^0 /, 'a backup is taken');
 add_rows($primary);
 my $time = $primary->sql('SELECT clock_timestamp() FROM pg_sleep(1)');
 $primary->sql('DROP TABLE readings; DROP TABLE places, items');
 
-like(ctl($primary, qw(copy create --time), $time), qr/^0 /, 'a private copy is created');
-my $host = decode_json(ctl_on($primary, qw(copy list --format json)) =~ s/^0 //r)->[0]{Host};
+like($primary->ctl(qw(copy create --time), $time), qr/^0 /, 'a private copy is created');
+my $host = decode_json($primary->ctl(qw(copy list --format json)) =~ s/^0 //r)->[0]{Host};
 
 sub in_copy
 {
@@ -200,16 +199,16 @@ my $n_ticks = $primary->sql('SELECT count(*) FROM ticks');
 $primary->wait_for_sql("SELECT count(*) > $n_ticks + 5 FROM ticks");
 like("$traces_at_first " . in_copy($traces), qr/^(\d+\|\d+) \1$/, '... runs no job while the cluster runs five');
 is(in_copy(q{SELECT count(*) FROM pg_stat_activity WHERE backend_type ~* 'cron|timescale|partman'}), 0, '... and has no scheduler');
-like(ctl($primary, qw(copy remove)), qr/^0 /, 'it is removed');
+like($primary->ctl(qw(copy remove)), qr/^0 /, 'it is removed');
 
-like(ctl($primary, qw(restore --force --time), $time), qr/^0 /, 'the cluster is restored');
+like($primary->ctl(qw(restore --force --time), $time), qr/^0 /, 'the cluster is restored');
 all_works($primary = settle(), 'after a restore');
 
 # --- a major upgrade ---
 
 if ($to)
 {
-	like(ctl($primary, qw(upgrade --force --to), $to), qr/^0 /, "the cluster is upgraded to $to");
+	like($primary->ctl(qw(upgrade --force --to), $to), qr/^0 /, "the cluster is upgraded to $to");
 	$_->{data_directory} = "$_->{directory}/$to/demo" for @nodes;
 	$primary = settle();
 	is($primary->sql(q{SELECT current_setting('server_version_num')::int / 10000}), $to, '... and runs that version');

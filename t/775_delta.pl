@@ -4,7 +4,7 @@
 use strict;
 use warnings;
 
-use Backups qw(ctl wait_for_backups);
+use Backups qw(wait_for_backups);
 use Digest::MD5 qw(md5_hex);
 use PatroniCluster;
 use Restores qw(backed_up_cluster kept_on time_on);
@@ -17,7 +17,7 @@ my $one = $cluster->wait_for_leader;
 my ($two) = $cluster->standbys;
 my $sum = 'SELECT (SELECT sum(n) FROM still), (SELECT sum(n) FROM changing)';
 
-sub reinit { my ($node, @words) = @_; return ctl($node, qw(reinit --force --wait), $cluster->{scope}, $node->{name}, @words); }
+sub reinit { my ($node, @words) = @_; return $node->ctl(qw(reinit --force --wait), $cluster->{scope}, $node->{name}, @words); }
 
 sub digest_of
 {
@@ -31,7 +31,7 @@ $one->sql("CREATE TABLE $_ WITH (autovacuum_enabled = off) AS SELECT generate_se
 my %file = map { $_ => $one->sql("SELECT pg_relation_filepath('$_')") } qw(still changing);
 my $rows = $one->sql($sum);
 
-like(ctl($one, qw(backup now --full)), qr/^0 /, 'the tables are backed up');
+like($one->ctl(qw(backup now --full)), qr/^0 /, 'the tables are backed up');
 
 # pgBackRest waits 15 s before its last attempt to read a file.
 sub set_readable
@@ -77,9 +77,9 @@ like(reinit($two, '--delta'), qr/^0 .*overwritten in place.*completed/s, 'reinit
 set_readable(still => 0);
 damage($two, 'changing');
 like(($two->try_sql($sum))[2], qr/invalid page/, 'a block is damaged, in a file with the size and time of the backup');
-ctl($one, qw(pause --wait));
+$one->ctl(qw(pause --wait));
 like(reinit($two, '--delta'), qr/^0 /, 'reinit --delta works in a pause, and without fetching the unchanged table');
-ctl($one, qw(resume --wait));
+$one->ctl(qw(resume --wait));
 $cluster->settle;
 is($two->sql($sum), $rows, 'the block is repaired');
 
@@ -89,9 +89,9 @@ my @restore = (qw(restore --force --delta --time), time_on($one));
 
 $one->sql('UPDATE changing SET n = 0 WHERE n < 1000; CREATE TABLE later AS SELECT 1');
 my $later = $one->sql("SELECT pg_relation_filepath('later')");
-like(ctl($one, qw(backup now)), qr/^0 /, 'the newest backup is from after the target');
+like($one->ctl(qw(backup now)), qr/^0 /, 'the newest backup is from after the target');
 $two->sql("SELECT pg_create_physical_replication_slot('stale', true)");
-like(ctl($one, @restore), qr/^1 .*run the command on a standby/s, 'the primary is not overwritten first');
+like($one->ctl(@restore), qr/^1 .*run the command on a standby/s, 'the primary is not overwritten first');
 
 set_readable(changing => 0);
 PatroniCluster::spew($cluster->{gate}, '');
@@ -114,11 +114,11 @@ set_readable(changing => 1);
 PatroniCluster::spew("$cluster->{gate}.$_", '') for qw(fetch backup);
 $one->start;
 $cluster->wait_for('the standby has its files', sub { -e "$cluster->{gate}.fetch.reached" }, every_ms => 200);
-$cluster->wait_for('list shows progress', sub { ctl($two, 'list') =~ /restored \d+ of \d+ MB \(\d+%\), about \d+ s left/ }, every_ms => 1000);
+$cluster->wait_for('list shows progress', sub { $two->ctl('list') =~ /restored \d+ of \d+ MB \(\d+%\), about \d+ s left/ }, every_ms => 1000);
 $cluster->wait_for('the leader has checked the repository', sub { $cluster->key_json('backup')->{members}{ $two->{name} } }, every_ms => 200);
 ok(!-e "$cluster->{gate}.backup.reached", 'no backup begins before the standby streams');
 unlink map { "$cluster->{gate}.$_" } qw(fetch backup);
-like(ctl($two, 'restore'), qr/^0 .*Success: the cluster is restored$/ms, 'the restore survives both interruptions');
+like($two->ctl('restore'), qr/^0 .*Success: the cluster is restored$/ms, 'the restore survives both interruptions');
 is($one->sql($sum), $rows, 'the former primary has the restored data');
 like($one->log_text, qr/over the present files: fetched \d+ of \d+ MB/, '... in its own files');
 ok(!kept_on($_) && !-e "$_->{data_directory}/$later", "$_->{name} keeps nothing of the old data") for $one, $two;
@@ -138,7 +138,7 @@ unlink glob "$cluster->{repository}/backup/*/2*/backup.manifest*";
 PatroniCluster::spew("$cluster->{gate}.backup", '');
 chmod 0, $cluster->{repository};
 $one->start;
-$cluster->wait_for('list shows the fifth failure', sub { ctl($two, 'list') =~ /attempt [5-9] of 25 failed: / }, every_ms => 1000);
+$cluster->wait_for('list shows the fifth failure', sub { $two->ctl('list') =~ /attempt [5-9] of 25 failed: / }, every_ms => 1000);
 ok(-e "$one->{data_directory}/backup.manifest", 'the files outlast an outage of the repository');
 chmod 0700, $cluster->{repository};
 $one->wait_for_log(qr/giving up the delta restore/);

@@ -4,7 +4,7 @@
 use strict;
 use warnings;
 
-use Backups qw(ctl wait_for_backups);
+use Backups qw(wait_for_backups);
 use PatroniCluster;
 use Restores qw(time_on);
 use SmallDisks;
@@ -35,37 +35,37 @@ sub places_of { my ($node) = @_; return join ' ', map { readlink } glob "$node->
 
 $one->sql("CREATE TABLESPACE $_ LOCATION '$space{$_}'; CREATE TABLE in_$_ TABLESPACE $_ AS SELECT 1") for qw(kept dropped);
 $one->sql('CREATE TABLE large TABLESPACE kept AS SELECT generate_series(1, 300000)');
-ctl($one, qw(backup now));
+$one->ctl(qw(backup now));
 $one->sql("CREATE TABLESPACE new LOCATION '$space{new}'; CREATE TABLE in_new TABLESPACE new AS SELECT 1");
 my @restore = (qw(restore --force --delta --time), time_on($one));
 $one->sql('INSERT INTO in_kept VALUES (2); INSERT INTO in_new SELECT generate_series(2, 1000); DROP TABLE in_dropped; DROP TABLESPACE dropped');
 
-like(ctl($one, @restore), qr/^1 .*no other member is the primary.*--discard-old-data/s, 'the only member is not overwritten without consent');
+like($one->ctl(@restore), qr/^1 .*no other member is the primary.*--discard-old-data/s, 'the only member is not overwritten without consent');
 push @restore, '--discard-old-data';
 
 my $foreign = PatroniCluster::make_directory((glob "$space{kept}/PG_*")[0] =~ s{/kept/}{/dropped/}r);
-like(ctl($one, @restore), qr/^1 .*\Q$foreign\E", which exists.*Nothing was changed/s, "another server's tablespace is not overwritten");
+like($one->ctl(@restore), qr/^1 .*\Q$foreign\E", which exists.*Nothing was changed/s, "another server's tablespace is not overwritten");
 rmdir $foreign;
 
 PatroniCluster::run_command([ qw(fallocate -l 20M), "$space{kept}/other" ]);
-like(ctl($one, @restore), qr/^1 .*MB free, and needs.*Nothing was changed/s, 'too little space is refused');
+like($one->ctl(@restore), qr/^1 .*MB free, and needs.*Nothing was changed/s, 'too little space is refused');
 unlink "$space{kept}/other";
 
-like(ctl($one, @restore), qr/^0 .*LOST PERMANENTLY.*Success: the cluster is restored$/ms, 'a mount point without room for a second copy is restored');
+like($one->ctl(@restore), qr/^0 .*LOST PERMANENTLY.*Success: the cluster is restored$/ms, 'a mount point without room for a second copy is restored');
 is($one->sql("TABLE in_$_"), 1, "the $_ tablespace is as at the target") for sort keys %space;
 is(places_of($one), "$one->{directory}/wal @space{qw(kept dropped new)}", 'everything is in its place');
 
 $one->sql("DROP TABLE in_$_; DROP TABLESPACE $_") for qw(dropped new);
-ctl($one, qw(backup now));
+$one->ctl(qw(backup now));
 $cluster->mount_tmpfs("$two->{directory}/small", '80m');
 $two->start;
 $cluster->settle;
 PatroniCluster::run_command([ qw(fallocate -l 20M), "$two->{directory}/small/other" ]);
-like(ctl($one, qw(reinit --force --delta), $cluster->{scope}, $two->{name}), qr/^1 .*keeps its data/s, 'a standby with too little space is not overwritten');
+like($one->ctl(qw(reinit --force --delta), $cluster->{scope}, $two->{name}), qr/^1 .*keeps its data/s, 'a standby with too little space is not overwritten');
 like($two->log_text, qr/MB free, and needs 6[34] MB/, '... and its present files count');
 unlink "$two->{directory}/small/other";
 $cluster->settle;
-like(ctl($one, qw(reinit --force --delta), $cluster->{scope}, $two->{name}), qr/^0 /, 'a standby with other places is reinitialized');
+like($one->ctl(qw(reinit --force --delta), $cluster->{scope}, $two->{name}), qr/^0 /, 'a standby with other places is reinitialized');
 like($two->log_text, qr/over the present files: fetched \d of /, '... from its own files');
 is(places_of($two), "$two->{directory}/wal $two->{directory}/small/space", '... and keeps its places');
 is($two->sql('TABLE in_kept'), 1, '... and the data');

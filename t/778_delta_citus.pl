@@ -3,7 +3,7 @@
 use strict;
 use warnings;
 
-use Backups qw(ctl small_wal wait_for_backups);
+use Backups qw(small_wal wait_for_backups);
 use CitusCluster;
 use PatroniCluster;
 use Restores qw(kept_on time_on);
@@ -28,13 +28,13 @@ $citus->coordinator_sql(q{CREATE TABLE commits (id int); SELECT create_distribut
 my $time = time_on($primaries[0]);
 $citus->coordinator_sql('INSERT INTO commits VALUES (2)');
 
-like(ctl($standbys[0], qw(restore --force --delta --time), $time),
+like($standbys[0]->ctl(qw(restore --force --delta --time), $time),
 	qr/^0 .*Group 1: Only $standbys[1]{name} reuses its files.*Success: the cluster is restored$/ms, 'both groups are restored');
 is($citus->coordinator_sql('TABLE commits'), 1, '... to the target');
 like($_->log_text, qr/over the present files/, "$_->{name} has reused its files") for @standbys;
 is(scalar kept_on($_), 1, "$_->{name} has kept its old data") for @primaries;
 
 wait_for_backups($citus->group(1), 2);
-like(ctl($primaries[1], qw(reinit --force --delta --group 1), $citus->{scope}, $primaries[1]{name}), qr/^0 /, "a worker's standby is reinitialized");
+like($primaries[1]->ctl(qw(reinit --force --delta --group 1), $citus->{scope}, $primaries[1]{name}), qr/^0 /, "a worker's standby is reinitialized");
 like($primaries[1]->log_text, qr/over the present files/, '... from its own files');
 done_testing();

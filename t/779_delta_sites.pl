@@ -3,7 +3,7 @@
 use strict;
 use warnings;
 
-use Backups qw(ctl wait_for_backups);
+use Backups qw(wait_for_backups);
 use LocalSites;
 use PatroniCluster;
 use Restores qw(kept_on time_on);
@@ -29,9 +29,9 @@ my $time = time_on(standby_of($north));
 $sites->insert('north', 2);
 $sites->wait_until_ready('north');
 
-like(ctl(standby_of($south), qw(reinit --force --delta), $south->{scope}, standby_of($south)->{name}),
+like(standby_of($south)->ctl(qw(reinit --force --delta), $south->{scope}, standby_of($south)->{name}),
 	qr/^1 .*reinitialize without delta/s, 'the standby site refuses reinit --delta');
-like(ctl(standby_of($north), qw(restore --force --delta --time), $time),
+like(standby_of($north)->ctl(qw(restore --force --delta --time), $time),
 	qr/^0 .*other site are cloned in full.*Success: the cluster is restored$/ms, 'the restore announces the full clones, and succeeds');
 is(join(' ', $sites->rows_of($north->nodes, $south->nodes)), '[1] [1] [1] [1]', 'all members have the restored data');
 like($_->log_text, qr/over the present files/, "$_->{name} has reused its files") for $north->nodes;

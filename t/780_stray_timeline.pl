@@ -4,7 +4,7 @@
 use strict;
 use warnings;
 
-use Backups qw(archive_segment ctl);
+use Backups qw(archive_segment);
 use File::Path ();
 use JSON::PP ();
 use PatroniCluster;
@@ -24,7 +24,7 @@ sub timeline_of { my ($node) = @_; return substr $node->sql('SELECT pg_walfile_n
 sub run_ok
 {
 	my ($node, @words) = @_;
-	my $output = ctl($node, @words);
+	my $output = $node->ctl(@words);
 
 	return $output =~ /^0 / ? $output : die "patroni_ctl @words: $output\n";
 }
@@ -89,9 +89,9 @@ $new->start_etcd;
 $spare->start;
 $new->wait_for('the empty cluster is initialized', sub { ($spare->try_sql('SELECT patroni.status()'))[0] == 0 }, every_ms => 300);
 $cluster->wait_for("the owner's file is renewed", sub { (stat $owner)[9] > $since + 2 }, every_ms => 300);
-like(ctl($spare, qw(restore --latest --copy --repository), $cluster->{repository}), qr/^Timeline: +@{[ hex $timeline ]}$/m, "new hosts choose the leader's timeline");
+like($spare->ctl(qw(restore --latest --copy --repository), $cluster->{repository}), qr/^Timeline: +@{[ hex $timeline ]}$/m, "new hosts choose the leader's timeline");
 PatroniCluster::spew("$spare->{directory}/patroni.backup", qq({"repository": "$cluster->{repository}"}));
-like(ctl($spare, qw(backup list)), qr/^0 .*\| full .*does not write to it/s, 'with the saved files, they list the backups');
+like($spare->ctl(qw(backup list)), qr/^0 .*\| full .*does not write to it/s, 'with the saved files, they list the backups');
 $spare->stop;
 
 run_ok($two, qw(stop-cluster --force));

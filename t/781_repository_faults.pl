@@ -3,7 +3,7 @@
 use strict;
 use warnings;
 
-use Backups qw(archive_segment ctl);
+use Backups qw(archive_segment);
 use OwnRepository;
 use PatroniCluster;
 use Test::More;
@@ -18,15 +18,15 @@ sub files { my ($pattern) = @_; my @found = glob "$own->{base}/repo?/archive/sho
 $own->fail_over;
 $own->{node}->sql($_) for 'ALTER SYSTEM SET autovacuum = off', 'SELECT pg_reload_conf()';    # it would commit
 $own->begin_archiving;
-like(ctl($own->{node}, qw(check --format json)), qr/^(?=.*restore_impossible).*has no backup/s, 'check reports that no restore is possible');
+like($own->{node}->ctl(qw(check --format json)), qr/^(?=.*restore_impossible).*has no backup/s, 'check reports that no restore is possible');
 $own->backup(2);
 $own->{node}->sql(q{SELECT pg_create_restore_point('empty')});
 $own->backup(1);
-unlike(ctl($own->{node}, qw(check --format json)), qr/restore_impossible/, '... until there is a backup');
+unlike($own->{node}->ctl(qw(check --format json)), qr/restore_impossible/, '... until there is a backup');
 $own->{node}->sql("REINDEX TABLE pg_database; ALTER ROLE $replicator VALID UNTIL '2020-01-01'");
 $own->commit(1);
 PatroniCluster::spew("$own->{node}{directory}/patroni.backup", qq({"repository": "$own->{base}/abandoned"}));
-like(ctl($own->{node}, qw(copy drops)), qr/^0 (?!.*truncate)/s, 'former built-in backups are not read, and a shared catalog is not listed as truncated');
+like($own->{node}->ctl(qw(copy drops)), qr/^0 (?!.*truncate)/s, 'former built-in backups are not read, and a shared catalog is not listed as truncated');
 
 my $early = $own->{node}->sql('SELECT now()');
 
@@ -40,7 +40,7 @@ is(scalar(() = $own->{output} =~ /invalid option 'retention_full'/g), 1, "pgBack
 is($own->copy(qw(--name empty)), 'none', 'a restore point is found that only a backup in the second repository precedes') or diag $own->{output};
 
 chmod 0, files('*/*/*.lz4');
-like(ctl($own->{node}, 'copy', @$_), qr/^(?!.*earlier target).*(?:Error|may be incomplete): could not read segment [^\n]*Permission denied/s, "copy $_->[0] reports unreadable WAL as such")
+like($own->{node}->ctl('copy', @$_), qr/^(?!.*earlier target).*(?:Error|may be incomplete): could not read segment [^\n]*Permission denied/s, "copy $_->[0] reports unreadable WAL as such")
   for [ qw(drops --since), 'Yesterday 14:00' ], [ qw(create --time), $early ];
 chmod 0600, files('*/*/*.lz4');
 
@@ -66,24 +66,24 @@ $own->commit(5);
 $own->{node}->stop;
 $own->use_repos(1, 2);
 
-like(ctl($new->{node}, qw(restore --force), @latest), qr/^1 .*on timeline 2 or on timeline 3.*--timeline 2.*--timeline 3/s, 'new hosts ask which timeline is meant');
+like($new->{node}->ctl(qw(restore --force), @latest), qr/^1 .*on timeline 2 or on timeline 3.*--timeline 2.*--timeline 3/s, 'new hosts ask which timeline is meant');
 utime time + 60, time + 60, files('*/00000003*/*');
-like(ctl($new->{node}, @$_, @latest[ 1 .. $#latest ]), qr/^1 .*on timeline 2 or on timeline 3.*--timeline 2/s, "$_->[0] also asks if the clone has archived last")
+like($new->{node}->ctl(@$_, @latest[ 1 .. $#latest ]), qr/^1 .*on timeline 2 or on timeline 3.*--timeline 2/s, "$_->[0] also asks if the clone has archived last")
   for [qw(restore --force --copy)], [qw(copy create)];
-like(ctl($new->{node}, qw(copy drops), grep { $_ ne '--copy' } $own->as_source), qr/on timeline 2 or on timeline 3; using the latter/, 'a command that cannot ask warns');
+like($new->{node}->ctl(qw(copy drops), grep { $_ ne '--copy' } $own->as_source), qr/on timeline 2 or on timeline 3; using the latter/, 'a command that cannot ask warns');
 is($new->restore($own->as_source, '--time', $early), '1', 'but not for a target before the branch') or diag $new->{output};
 is($new->{node}->sql("SELECT rolvaliduntil FROM pg_roles WHERE rolname = '$replicator'"), 'infinity', 'an expired system role can log in again');
 unlink files('*/*.history'), files('*/00000003*/*'), grep { (split m{/})[-1] gt "$last~" } files('*/*/*');
 rmdir for files('*/00000003*');
-like(ctl($new->{node}, qw(restore --repo 1), @latest), qr/repo2 has later WAL/, '--repo warns of what it leaves out');
+like($new->{node}->ctl(qw(restore --repo 1), @latest), qr/repo2 has later WAL/, '--repo warns of what it leaves out');
 
 chmod 0, files("*/*/$last*");
-like(ctl($new->{node}, @$_, @latest[ 1 .. $#latest ]), qr/^1 .*could not read segment $last.*Permission denied/s, "$_->[0] does not end before an unreadable last segment")
+like($new->{node}->ctl(@$_, @latest[ 1 .. $#latest ]), qr/^1 .*could not read segment $last.*Permission denied/s, "$_->[0] does not end before an unreadable last segment")
   for [qw(restore --force --copy)], [qw(copy create)];
 chmod 0600, files("*/*/$last*");
 
 chmod 0, "$own->{base}/repo2";
-like(ctl($new->{node}, 'restore', @latest), qr/skipping repo2[^\n]*Permission denied/, 'an unreadable repository is reported with the cause');
+like($new->{node}->ctl('restore', @latest), qr/skipping repo2[^\n]*Permission denied/, 'an unreadable repository is reported with the cause');
 chmod 0700, "$own->{base}/repo2";
 is($new->copy(@latest[ 1 .. $#latest ]), '1,2,3,4', 'without the history file, all WAL of both repositories is replayed') or diag $new->{output};
 

@@ -4,7 +4,7 @@
 use strict;
 use warnings;
 
-use Backups qw(archive_segment ctl small_wal);
+use Backups qw(archive_segment small_wal);
 use PatroniCluster;
 use PlainServer qw(pg_ctl);
 use Test::More;
@@ -108,9 +108,9 @@ for my $directory (map { PatroniCluster::make_directory("$two->{archive}/$_") } 
 	archives_to($directory, 'a reload changes the command');
 	is($two->sql(q{SELECT setting FROM pg_settings WHERE name = 'archive_command'}), "cp %p $directory/%f", '... and pg_settings');
 }
-ctl($two, qw(pause --wait));    # or there could be a failover
+$two->ctl(qw(pause --wait));    # or there could be a failover
 kill_archiver();
-ctl($two, qw(resume --wait));
+$two->ctl(qw(resume --wait));
 $cluster->settle;
 archives_to("$two->{archive}/second", 'it is used after a crash');
 $two->sql($_) for q{ALTER SYSTEM SET archive_command = ''}, 'ALTER SYSTEM SET archive_library = basic_archive', 'SELECT pg_reload_conf()';
@@ -121,13 +121,13 @@ archives_to($two->{archive}, '... and back');
 # --- other promotions ---
 
 $cluster->settle;
-like(ctl($one, qw(detach --force)), qr/^0 /, 'a standby is detached');
+like($one->ctl(qw(detach --force)), qr/^0 /, 'a standby is detached');
 $two->stop;
 $one->sql('SELECT pg_promote()');
 archives_ok($one, $one, '... and archives after its promotion');
 pg_ctl($one, qw(stop -m immediate));
 
-like(ctl($three, qw(promote-cluster --force)), qr/^0 /, 'the standby cluster is promoted');
+like($three->ctl(qw(promote-cluster --force)), qr/^0 /, 'the standby cluster is promoted');
 archives_ok($_, $three, "$_->{name} archives its new timeline") for $three, $four;
 $standby->settle;
 stray_ok($four, sprintf('%08X', 1 + hex substr archive_segment($three), 0, 8), 'a library gets nothing of a stray timeline');

@@ -3,7 +3,7 @@
 use strict;
 use warnings;
 
-use Backups qw(archive_segment ctl small_wal);
+use Backups qw(archive_segment small_wal);
 use JSON::PP ();
 use PatroniCluster;
 use Test::More;
@@ -14,15 +14,15 @@ my $lost = PatroniCluster->new('lost', members => 1, config => sub { small_wal(@
 my ($old) = $lost->nodes;
 
 $lost->start;
-like(ctl($old, qw(backup enable --force --encrypt --repository), PatroniCluster::make_directory("$lost->{base}/repository")), qr/^0 /, 'backups are enabled');
+like($old->ctl(qw(backup enable --force --encrypt --repository), PatroniCluster::make_directory("$lost->{base}/repository")), qr/^0 /, 'backups are enabled');
 $old->sql('CREATE TABLE t AS SELECT 1');
 archive_segment($old);
 
-my $key = ctl($old, qw(backup key));
+my $key = $old->ctl(qw(backup key));
 my $saved = PatroniCluster::slurp("$old->{directory}/patroni.backup");
 
-like(ctl($old, qw(edit-config --force --set backup=null)), qr/^0 /, '... and turned off');
-like(ctl($old, qw(backup list)), qr/^1 .*backups are not enabled/s, '"backup list" then fails, although the node has saved the section');
+like($old->ctl(qw(edit-config --force --set backup=null)), qr/^0 /, '... and turned off');
+like($old->ctl(qw(backup list)), qr/^1 .*backups are not enabled/s, '"backup list" then fails, although the node has saved the section');
 $old->stop;
 
 my $new = PatroniCluster->new('new', members => 2, config => sub {
@@ -38,14 +38,14 @@ my ($first, $second) = $new->nodes;
 $new->start_etcd;
 $_->start for $first, $second;
 $new->wait_for('the members are registered', sub { 2 == grep { $new->key("members/$_->{name}") } $first, $second });
-like(ctl($first, qw(backup list)), qr/^0 .*\| full /s, 'new hosts list the backups');
-is(ctl($first, qw(backup key)), $key, '... print the passphrase');
-like(ctl($first, qw(backup verify)), qr/^0 (?=.*this cluster has no backup).*Success/s, '... and verify the newest backup');
-like(ctl($first, qw(restore --latest)), qr/^1 .*New primary: $first->{name}/s, 'a restore is planned, but not confirmed');
+like($first->ctl(qw(backup list)), qr/^0 .*\| full /s, 'new hosts list the backups');
+is($first->ctl(qw(backup key)), $key, '... print the passphrase');
+like($first->ctl(qw(backup verify)), qr/^0 (?=.*this cluster has no backup).*Success/s, '... and verify the newest backup');
+like($first->ctl(qw(restore --latest)), qr/^1 .*New primary: $first->{name}/s, 'a restore is planned, but not confirmed');
 is(join(' ', grep { $new->key($_) } qw(config initialize backup)), '', 'none of that has written to the DCS');
 
-like(ctl($first, qw(restore --force --name missing)), qr/^1 .*target is not in the WAL/s, 'a wrong target is refused');
-like(ctl($first, qw(restore --force --latest)), qr/^0 .*Success/s, 'the cluster is restored');
+like($first->ctl(qw(restore --force --name missing)), qr/^1 .*target is not in the WAL/s, 'a wrong target is refused');
+like($first->ctl(qw(restore --force --latest)), qr/^0 .*Success/s, 'the cluster is restored');
 $first->sql('INSERT INTO t VALUES (2)');
 $new->is_soon(sub { ($second->try_sql('SELECT count(*) FROM t'))[1] }, 2, 'it has the data, accepts writes and replicates them');
 

@@ -3,7 +3,6 @@
 use strict;
 use warnings;
 
-use Backups qw(ctl);
 use JSON::PP ();
 use LocalSites;
 use PatroniCluster;
@@ -40,7 +39,7 @@ $_->reload for $north, $south;
 $sites->{south}->is_soon(sub { $south->sql('SELECT sender_host FROM pg_stat_wal_receiver') }, 'localhost', 'by default, it is also followed to a new address');
 replicates_ok('north', $south, 2, '... and replicates');
 
-like(ctl($south, qw(site-switchover --target-site south --force)), qr/^0 /, 'the sites change roles');
+like($south->ctl(qw(site-switchover --target-site south --force)), qr/^0 /, 'the sites change roles');
 replicates_ok('south', $north, 3, 'the old release follows the new one');
 
 done_testing();

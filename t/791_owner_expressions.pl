@@ -4,7 +4,6 @@
 use strict;
 use warnings;
 
-use Backups qw(ctl);
 use PatroniCluster;
 use Restores qw(backed_up_cluster);
 use Test::More;
@@ -41,7 +40,7 @@ my $restricted = 'SET patroni_session.restrict_user_code = on;';
 
 sub shop { my ($sql) = @_; return $node->sql($sql, database => 'shop', timeout => 600); }
 sub attempt { my ($sql) = @_; return join ' ', $node->try_sql("\\set ON_ERROR_STOP off\n$sql", database => 'shop', timeout => 600); }
-sub restore { my (@words) = @_; return ctl($node, qw(copy restore -d shop), @words); }
+sub restore { my (@words) = @_; return $node->ctl(qw(copy restore -d shop), @words); }
 sub schema_of { my ($column, $kind) = @_; return ($column =~ s/.*[.]//r) . "_$kind"; }
 
 # The arguments with which mark() has run as a superuser since the last call, on any server.
@@ -119,9 +118,9 @@ is(join(' ', grep { index($seen, schema_of($_, '')) < 0 } sort keys %columns), '
 
 # --- the commands ---
 
-like(ctl($node, qw(backup now)), qr/^0 /, 'there is a backup');
-like(ctl($node, qw(backup verify)), qr/^0 /, '... which can be verified');
-like(ctl($node, qw(copy create --latest)), qr/^0 /, '... and a copy');
+like($node->ctl(qw(backup now)), qr/^0 /, 'there is a backup');
+like($node->ctl(qw(backup verify)), qr/^0 /, '... which can be verified');
+like($node->ctl(qw(copy create --latest)), qr/^0 /, '... and a copy');
 like(restore(qw(--schema own --as again)), qr/^0 .*Success/s, "a superuser's volatile functions are accepted in its own objects");
 like(restore(qw(--data-only --force), map { ('-t', schema_of($_, 'executed') . '.t') } sort keys %columns), qr/^0 /, "the owner's rows are loaded");
 like(restore(qw(-t indexprs_planned.t --as old)), qr/^1 .*would call/s, 'the session in the copy is restricted');
@@ -131,7 +130,7 @@ for my $schema ($ENV{PATRONI_TEST_LONG} ? @schemas : qw(proargdefaults_executed 
 	like(restore('--schema', $schema, '--as', "old_$schema"), qr/^0 |^1 .*would call/s, "schema $schema is restored or refused");
 }
 is(marks(), '', 'no command has called anything as a superuser');
-ctl($node, qw(copy remove));
+$node->ctl(qw(copy remove));
 
 # --- other functions ---
 

@@ -3,7 +3,6 @@
 use strict;
 use warnings;
 
-use Backups qw(ctl);
 use IO::Socket::INET;
 use JSON::PP;
 use LocalSites;
@@ -38,7 +37,7 @@ $sites->{north}->is_soon(sub { role('north')->{other_port} }, $south->{port}, 't
 configure($north, host => 'localhost');
 $sites->{south}->is_soon(sub { role('south')->{host} }, 'localhost', 'the standby site follows a genuine change of the address');
 $sites->wait_until_ready('north');
-unlike(ctl($_, 'check'), qr/cannot log in/, 'check logs in to the other site') for $north, $south;
+unlike($_->ctl('check'), qr/cannot log in/, 'check logs in to the other site') for $north, $south;
 
 my $mac = $sites->key_json('sites')->{address_mac};
 my $both_ports = "$north->{port},$north->{port}";
@@ -58,7 +57,7 @@ $south->stop;
 $south->start;
 $sites->wait_for('south reports the address', sub { $south->log_text =~ /verify_address/ && $sites->{south}->leader });
 alter();
-like(ctl($south, 'check'), qr/this address in the witness DCS is not authenticated/, 'check does not log in there');
+like($south->ctl('check'), qr/this address in the witness DCS is not authenticated/, 'check does not log in there');
 ok(!is_connected(), 'nothing has connected, even after a restart');
 
 configure($south, verify_address => JSON::PP::false);

@@ -5,7 +5,6 @@
 use strict;
 use warnings;
 
-use Backups qw(ctl);
 use PatroniCluster;
 use Restores qw(backed_up_cluster kept_on time_on);
 use Test::More;
@@ -49,7 +48,7 @@ $one->sql('CREATE TABLE commits AS SELECT 1');
 my @target = ('--time', time_on($one));
 $one->sql('INSERT INTO commits VALUES (2)');
 
-like(ctl($one, qw(reinit --force --delta), $cluster->{scope}, $two->{name}), qr/^1 .*upgrade it, or omit --delta/s, 'an old member would ignore --delta');
+like($one->ctl(qw(reinit --force --delta), $cluster->{scope}, $two->{name}), qr/^1 .*upgrade it, or omit --delta/s, 'an old member would ignore --delta');
 
 begin_until_recovery('old', $two, @target);
 ok(!record()->{reports}, 'the record is that of version 1.4');
@@ -57,7 +56,7 @@ $_->kill9 for $one, $two;
 unlink $cluster->{gate};
 $_->remove_traces for $one, $two;
 start_with($_, 'new') for $one, $two;
-like(ctl($one, 'restore'), qr/^0 .*Success: the cluster is restored$/ms, 'this version completes it');
+like($one->ctl('restore'), qr/^0 .*Success: the cluster is restored$/ms, 'this version completes it');
 is($_->sql('TABLE commits'), 1, "$_->{name} has the restored data") for $two, $one;
 $cluster->settle;
 $two->sql('INSERT INTO commits VALUES (3)');
@@ -73,7 +72,7 @@ delete $config->{pause};
 $cluster->put_key('config', JSON::PP::encode_json($config));
 $cluster->wait_for('the restore is undone', sub { record()->{phase} ne 'stop' });
 kill 'CONT', $checkpointer;
-like(ctl($one, 'restore'), qr/^1 .*the cluster was resumed.*has returned to the old data/s, 'a resumed cluster is not restored');
+like($one->ctl('restore'), qr/^1 .*the cluster was resumed.*has returned to the old data/s, 'a resumed cluster is not restored');
 $cluster->settle;
 
 my $primary = $cluster->wait_for_leader;
@@ -83,7 +82,7 @@ $cluster->wait_for('the timeout has passed', sub { time > record()->{began_ms}{r
 is(record()->{phase}, 'recover', 'a slow recovery continues');
 $standby->kill9;
 unlink $cluster->{gate};
-like(ctl($primary, 'restore'), qr/^1 .*$standby->{name}: it does not respond.*has not returned/s, 'without the restoring member, the restore ends');
+like($primary->ctl('restore'), qr/^1 .*$standby->{name}: it does not respond.*has not returned/s, 'without the restoring member, the restore ends');
 is($primary->sql('INSERT INTO commits VALUES (4); TABLE commits'), "1\n3\n4", '... and the old data accepts writes');
 $standby->remove_traces;
 $standby->start;
@@ -93,7 +92,7 @@ is(scalar kept_on($standby), 1, '... and has only the copy from the first restor
 
 # Each interruption comes when the files of the restoring member are overwritten.
 my %interrupt = (
-	'canceled by an operator' => sub { ctl($primary, qw(restore --cancel)) },
+	'canceled by an operator' => sub { $primary->ctl(qw(restore --cancel)) },
 	'it does not respond' => sub { $standby->kill9; $standby->remove_traces },
 );
 for my $reason (sort keys %interrupt)
@@ -101,7 +100,7 @@ for my $reason (sort keys %interrupt)
 	begin_until_recovery('new', $standby, @target, qw(--delta --timeout 25));
 	$offset = $standby->log_size;
 	$interrupt{$reason}->();
-	like(ctl($primary, 'restore'), qr/^1 .*$reason/s, "a restore with --delta ends: $reason");
+	like($primary->ctl('restore'), qr/^1 .*$reason/s, "a restore with --delta ends: $reason");
 	unlink $cluster->{gate};
 	is($primary->sql('TABLE commits'), "1\n3\n4", '... the primary has the old data');
 	$standby->start unless $standby->{is_started};
@@ -109,6 +108,6 @@ for my $reason (sort keys %interrupt)
 	is($standby->sql('TABLE commits'), "1\n3\n4", '... and the overwritten member gets it back');
 	like($standby->log_text($offset), qr/over the present files/, '... from its own files');
 }
-like(ctl($standby, qw(restore --force --delta), @target), qr/^0 .*Success: the cluster is restored$/ms, 'the next attempt succeeds');
+like($standby->ctl(qw(restore --force --delta), @target), qr/^0 .*Success: the cluster is restored$/ms, 'the next attempt succeeds');
 is($_->sql('TABLE commits'), 1, "$_->{name} has the restored data") for $standby, $primary;
 done_testing();

@@ -5,7 +5,7 @@
 use strict;
 use warnings;
 
-use Backups qw(ctl small_wal wait_for_backups);
+use Backups qw(small_wal wait_for_backups);
 use CitusCluster;
 use CitusLedger;
 use PatroniCluster;
@@ -92,9 +92,9 @@ $_->sql('CREATE TABLE in_doubt (outcome text)', @in_citus) for $w1a, $w2;
 $ledger->start;
 $ledger->wait_for_transfers(10);
 
-like(ctl($c1, qw(restore --force), @$_), qr/^2 /, "usage error: restore @$_")
+like($c1->ctl(qw(restore --force), @$_), qr/^2 /, "usage error: restore @$_")
   for [qw(--lsn 0/1000000)], [qw(--backup x)], [qw(--latest --accept-data-loss)], [qw(--latest --empty-groups 0)], [ '--latest', '--empty-groups', '1,' ];
-like(ctl($c1, qw(restore --force --latest --empty-groups 7)), qr/^1 .*there is no group 7/s, 'an unknown group is refused');
+like($c1->ctl(qw(restore --force --latest --empty-groups 7)), qr/^1 .*there is no group 7/s, 'an unknown group is refused');
 
 # --- a restore point ---
 
@@ -110,7 +110,7 @@ my $after = $ledger->mark;
 $ledger->wait_for_transfers(10);
 
 $c1->sql(q{SELECT pg_create_restore_point('only here')});
-like(ctl($c1, qw(restore --force --name), 'only here'), qr/^1 .*the target is not in the WAL.*Nothing was changed/s, 'a point that a group lacks changes nothing');
+like($c1->ctl(qw(restore --force --name), 'only here'), qr/^1 .*the target is not in the WAL.*Nothing was changed/s, 'a point that a group lacks changes nothing');
 $ledger->wait_for_transfers(3);
 
 PatroniCluster::spew($citus->{gate}, '');
@@ -121,7 +121,7 @@ $ledger->stop;
 power_off(@running);
 unlink $citus->{gate};
 $_->start for @running;
-my $output = ctl($c2, 'restore');
+my $output = $c2->ctl('restore');
 like($output, $restored, 'the restore survives a power loss before the commit point') or die "cannot continue\n";
 is(join(' ', map { $citus->group($_)->leader->{name} } 0 .. 2), 'node1 node4 node5', "the command's node and the other primaries lead");
 is($_->sql('TABLE in_doubt; SELECT count(*) FROM pg_prepared_xacts', @in_citus), "decided\n0", "$_->{name} has followed the coordinator's decisions") for $w1b, $w2;
@@ -129,7 +129,7 @@ $ledger->undo($before, $after);
 $ledger->check('the balances are those of the restore point');
 
 my ($undo) = $output =~ /^To undo the restore: patroni_ctl -c \S+ (.*)/m or die $output;
-like(ctl($c1, split(/ /, $undo), '--force'), $restored, 'the restore is undone');
+like($c1->ctl(split(/ /, $undo), '--force'), $restored, 'the restore is undone');
 pop @{ $ledger->{undone} };
 check_ledger('... with every acknowledged transfer');
 
@@ -141,7 +141,7 @@ power_off($w2);
 $citus->wait_for('the other groups have committed', sub { record(1)->{began_ms}{start} && record(0)->{began_ms}{start} }, every_ms => 200);
 isnt(($c1->try_sql('SELECT 1'))[0], 0, 'the coordinator does not start without a group');
 $w2->start;
-like(ctl($c1, 'restore'), $restored, 'the restore survives a power loss after the commit point');
+like($c1->ctl('restore'), $restored, 'the restore survives a power loss after the commit point');
 $ledger->wait_for_transfers(10);
 $ledger->stop;
 check_ledger('--latest loses no transfer of clients that kept writing');
@@ -159,11 +159,11 @@ WHERE source.noderole = 'primary' AND target.groupid = 3 AND shardid = get_shard
 wait_for_backups($citus->group(3), 1);
 $ledger->wait_for_transfers(10);
 $ledger->stop;
-like(ctl($c1, qw(restore --force), @target), qr/^1 .*cannot restore group 3.*no backup ended before.*--empty-groups 3/s, 'a group without a backup is refused');
-like(ctl($c1, qw(restore --force --empty-groups), '2,3', @target), qr/^1 .*group 2 was part of the cluster at the target.*returned to the old data/s,
+like($c1->ctl(qw(restore --force), @target), qr/^1 .*cannot restore group 3.*no backup ended before.*--empty-groups 3/s, 'a group without a backup is refused');
+like($c1->ctl(qw(restore --force --empty-groups), '2,3', @target), qr/^1 .*group 2 was part of the cluster at the target.*returned to the old data/s,
 	'a group that has shards at the target is not emptied');
 $ledger->check('... and all groups have the old data');
-like(ctl($c1, qw(restore --force --empty-groups 3), @target), qr/^0 .*Group 3 will be EMPTIED.*Success: the cluster is restored$/ms, 'the new group is emptied');
+like($c1->ctl(qw(restore --force --empty-groups 3), @target), qr/^0 .*Group 3 will be EMPTIED.*Success: the cluster is restored$/ms, 'the new group is emptied');
 wait_for_groups(4);
 is($w3->sql(q{SET citus.override_table_visibility = off; SELECT count(*) FROM pg_class WHERE relname ~ '^ledger_account_\d+$'}, @in_citus), 0, '... and added without its shards');
 $ledger->undo($before, $after);

@@ -9,7 +9,7 @@ use CitusCluster;
 use CitusLedger;
 use PatroniCluster;
 use Restores qw(add_gates);
-use SetupCluster qw(setup_cluster ctl_on);
+use SetupCluster qw(setup_cluster);
 use Test::More;
 
 plan skip_all => CitusCluster::MISSING unless CitusCluster::is_installed();
@@ -43,13 +43,6 @@ sub wait_for_metadata
 	return $cluster->wait_for('all groups are registered', sub { ($nodes[0]->try_sql($nodes_sql, database => 'shop'))[1] eq hosts_of(@nodes) }, every_ms => 1000);
 }
 
-sub succeeds
-{
-	my ($node, @words) = @_;
-
-	return like(ctl_on($node, @words), qr/^0 /, "@words") || die "cannot continue\n";
-}
-
 # The hosts from which the original servers have received a connection.
 sub visitors
 {
@@ -62,12 +55,12 @@ sub visitors
 add_gates($cluster);
 $_->start for @original;
 wait_for_metadata(@original);
-succeeds($original[0], qw(backup enable --force --repository), PatroniCluster::make_directory("$cluster->{base}/repository"));
+$original[0]->succeeds(qw(backup enable --force --repository), PatroniCluster::make_directory("$cluster->{base}/repository"));
 $ledger->create;
 $ledger->start;
 $ledger->wait_for_transfers(10);
 my $before = $ledger->mark;
-succeeds($original[0], qw(backup now));
+$original[0]->succeeds(qw(backup now));
 
 for my $node (@new)
 {
@@ -78,12 +71,12 @@ for my $node (@new)
 		$text =~ s/\b\Q$original[$_]{host}\E\b/$new[$_]{host}/g for 0 .. 2;
 		PatroniCluster::spew($node->{directory} . ($file =~ s{.*/}{/}r), $text);
 	}
-	succeeds($node, qw(setup --force));
+	$node->succeeds(qw(setup --force));
 	$node->start;
 }
 wait_for_metadata(@new);
 
-my $refusal = ctl_on($new[0], qw(restore --latest --force));
+my $refusal = $new[0]->ctl(qw(restore --latest --force));
 like($refusal, qr/^1 .*restored in part.*--name \S+/s, 'the end of the archives is refused, and a restore point is offered');
 my ($point) = $refusal =~ /--name (\S+)/ or die "cannot continue\n";
 my $after = $ledger->mark;
@@ -99,8 +92,8 @@ $_->kill9 for @new;
 $_->remove_traces for @new;
 unlink $cluster->{gate};
 $_->start for @new;
-$cluster->wait_for('the DCS is back', sub { ctl_on($new[0], 'list') =~ /^0 / }, every_ms => 1000);
-like(ctl_on($new[0], 'restore'), qr/^0 .*Success: the cluster is restored$/ms, 'the cluster is restored');
+$cluster->wait_for('the DCS is back', sub { $new[0]->ctl('list') =~ /^0 / }, every_ms => 1000);
+like($new[0]->ctl('restore'), qr/^0 .*Success: the cluster is restored$/ms, 'the cluster is restored');
 is($_->sql($nodes_sql, database => 'shop'), hosts_of(@new), "the metadata of $_->{name} names the new hosts") for @new;
 
 $ledger->wait_for_transfers(5);

@@ -4,7 +4,7 @@
 use strict;
 use warnings;
 
-use Backups qw(ctl small_wal wait_for_backups);
+use Backups qw(small_wal wait_for_backups);
 use CitusCluster;
 use PatroniCluster;
 use Restores qw(add_gates time_on);
@@ -22,7 +22,6 @@ my $citus = CitusCluster->new('loss', groups => 2, dcs => { ttl => 30, loop_wait
 my ($coordinator, undef, $lost, $other) = $citus->nodes;
 my $workers = $citus->group(1);
 
-sub sql { my ($sql) = @_; return $citus->coordinator_sql($sql); }
 sub is_stopped { return ($coordinator->try_sql('SELECT 1'))[0] != 0; }
 
 add_gates($citus);
@@ -32,20 +31,20 @@ wait_for_backups($citus->group(0), 1);
 PatroniCluster::spew("$citus->{gate}.backup", '');
 $lost->start;
 $citus->wait_for("the worker's backup has begun", sub { -e "$citus->{gate}.backup.reached" }, every_ms => 200);
-like(ctl($coordinator, qw(restore --force --latest)), qr/^1 .*cannot restore group 1.*has no backup/s, 'a group without a backup is refused');
+like($coordinator->ctl(qw(restore --force --latest)), qr/^1 .*cannot restore group 1.*has no backup/s, 'a group without a backup is refused');
 unlink "$citus->{gate}.backup";
 $other->start;
 wait_for_backups($workers, 1);
 $citus->wait_for_metadata;
-sql(q{CREATE TABLE commits (id int); SELECT create_distributed_table('commits', 'id', shard_count => 2); INSERT INTO commits VALUES (1)});
+$citus->coordinator_sql(q{CREATE TABLE commits (id int); SELECT create_distributed_table('commits', 'id', shard_count => 2); INSERT INTO commits VALUES (1)});
 my @target = ('--time', time_on($coordinator));
-sql('INSERT INTO commits VALUES (2)');
+$citus->coordinator_sql('INSERT INTO commits VALUES (2)');
 
-my $first = sql(q{SELECT clock_timestamp() FROM citus_create_restore_point('twice')});
-like(ctl($lost, qw(backup now --group 1)), qr/^0 /, 'only the worker has a backup after a restore point');
+my $first = $citus->coordinator_sql(q{SELECT clock_timestamp() FROM citus_create_restore_point('twice')});
+like($lost->ctl(qw(backup now --group 1)), qr/^0 /, 'only the worker has a backup after a restore point');
 $coordinator->wait_for_sql("SELECT now() > '$first'::timestamptz + '12 s'");
-sql(q{SELECT citus_create_restore_point('twice')});
-like(ctl($coordinator, qw(restore --force --name twice)), qr/^1 .*groups 0 and 1 are \d+ s apart.*Nothing was changed/s, 'its second use is noticed');
+$citus->coordinator_sql(q{SELECT citus_create_restore_point('twice')});
+like($coordinator->ctl(qw(restore --force --name twice)), qr/^1 .*groups 0 and 1 are \d+ s apart.*Nothing was changed/s, 'its second use is noticed');
 
 $workers->wait_until_published;
 $citus->run_beside('restore', [ $ENV{PATRONI_CTL}, '-c', $coordinator->{yaml}, qw(restore --force --timeout 30), @target ]);
@@ -53,15 +52,15 @@ $citus->wait_for('the coordinator has committed', sub { ($citus->group(0)->key_j
 $lost->freeze('all');
 $lost->kill9;
 $citus->stop_beside('restore', 'KILL');
-like(ctl($other, qw(restore --cancel)), qr/^0 /, 'the restore is canceled without the new primary of a worker');
-like(ctl($other, 'restore'), qr/^1 .*remains paused\. Do not resume it/s, '... and ends with instructions');
+like($other->ctl(qw(restore --cancel)), qr/^0 /, 'the restore is canceled without the new primary of a worker');
+like($other->ctl('restore'), qr/^1 .*remains paused\. Do not resume it/s, '... and ends with instructions');
 $citus->wait_for('the other members are released', sub {
 	$citus->group(0)->key("members/$coordinator->{name}") && $workers->key("members/$other->{name}") && !$workers->key("members/$lost->{name}");
 }, every_ms => 500);
 ok(is_stopped(), 'the coordinator admits no client');
 
-like(ctl($coordinator, qw(restore --force --name missing)), qr/^1 .*not in the WAL.*remains paused/s, 'another restore fails');
+like($coordinator->ctl(qw(restore --force --name missing)), qr/^1 .*not in the WAL.*remains paused/s, 'another restore fails');
 ok(is_stopped(), '... and does not start it either');
-like(ctl($coordinator, qw(restore --force), @target), qr/^0 .*Success: the cluster is restored$/ms, 'the first target is restored without that member');
-is(sql('INSERT INTO commits VALUES (3); SELECT id FROM commits ORDER BY 1'), "1\n3", 'both groups have the data of the target');
+like($coordinator->ctl(qw(restore --force), @target), qr/^0 .*Success: the cluster is restored$/ms, 'the first target is restored without that member');
+is($citus->coordinator_sql('INSERT INTO commits VALUES (3); SELECT id FROM commits ORDER BY 1'), "1\n3", 'both groups have the data of the target');
 done_testing();

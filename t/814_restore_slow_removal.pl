@@ -3,7 +3,6 @@
 use strict;
 use warnings;
 
-use Backups qw(ctl);
 use PatroniCluster;
 use Restores qw(backed_up_cluster time_on);
 use TestTools;
@@ -37,7 +36,7 @@ my $until = time + $timeout + 5;
 $cluster->wait_for('the timeout has passed', sub { time > $until }, every_ms => 1000);
 is(join(' ', @{ record() }{qw(state phase)}), 'running check', 'the restore waits for the removal') or diag explain record();
 unlink $control;
-like(ctl($primary, 'restore'), qr/^0 .*Success: the cluster is restored$/ms, '... and succeeds');
+like($primary->ctl('restore'), qr/^0 .*Success: the cluster is restored$/ms, '... and succeeds');
 is($_->sql('TABLE commits'), 1, "$_->{name} has the restored data") for $standby, $primary;
 ok(!-e $stage, 'nothing staged is left');
 

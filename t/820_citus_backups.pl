@@ -3,7 +3,7 @@
 use strict;
 use warnings;
 
-use Backups qw(ctl reasons_of small_wal wait_for_backups);
+use Backups qw(reasons_of small_wal wait_for_backups);
 use CitusCluster;
 use CitusLedger;
 use PatroniCluster;
@@ -50,17 +50,17 @@ $citus->group($_)->wait_until_published for 0, 1;
 $citus->wait_for('the worker is registered', sub { ($nodes[0]->try_sql('SELECT count(*) FROM pg_dist_node WHERE isactive', database => 'citus'))[1] eq '2' },
 	every_ms => 500);
 
-like(ctl($nodes[1], qw(backup now)), qr/^1 .*backups are not enabled/s, 'no group has backups at first');
-like(ctl($nodes[1], qw(backup enable --force --encrypt --repository), $repository),
+like($nodes[1]->ctl(qw(backup now)), qr/^1 .*backups are not enabled/s, 'no group has backups at first');
+like($nodes[1]->ctl(qw(backup enable --force --encrypt --repository), $repository),
 	qr/^0 .*Group 0:.*Success: backup.*Group 1:.*Success: backup.*Success: all groups can be restored to patroni_\d{8}T\d{6}Z/s,
 	'"backup enable" on one node backs up all groups, and waits for a restore point');
-is(ctl($nodes[0], qw(backup key)), ctl($nodes[1], qw(backup key)), '... with one passphrase');
+is($nodes[0]->ctl(qw(backup key)), $nodes[1]->ctl(qw(backup key)), '... with one passphrase');
 
 $nodes[2]->start;
 wait_for_backups($citus->group(2), 1);
 unlike($nodes[2]->log_text, qr/archive_mode/, 'a new group inherits the backups, without a restart');
 $citus->wait_for_metadata;
-ctl($nodes[0], qw(edit-config --force --group 0 --set backup.point_interval=3));
+$nodes[0]->ctl(qw(edit-config --force --group 0 --set backup.point_interval=3));
 $citus->wait_for('a point has the new group', sub { "@{ points()->{recent}[-1]{groups} }" eq '0 1 2' }, every_ms => 500);
 
 my $ledger = CitusLedger->new(nodes => [ $nodes[0] ], database => 'citus');
@@ -68,9 +68,9 @@ $ledger->create;
 $ledger->start;
 $ledger->wait_for_transfers(5);
 my $point = wait_for_point();
-like(ctl($nodes[2], qw(backup list)), qr/^0 Group 0:.*Group 1:.*Group 2:.*all groups have.*patroni_\S+ .*\| 0,1,2 /s, '"backup list" shows all groups and their points');
-is(scalar(() = ctl($nodes[2], qw(backup list -f tsv)) =~ /\tfull\t/g), 1, '... but for programs only the own group, as before');
-like(ctl($nodes[2], qw(backup points -f tsv)), qr/^0 .*\t0,1\n.*^$point->{name}\t.*\t0,1,2\s/ms, '"backup points" reads all from the repository');
+like($nodes[2]->ctl(qw(backup list)), qr/^0 Group 0:.*Group 1:.*Group 2:.*all groups have.*patroni_\S+ .*\| 0,1,2 /s, '"backup list" shows all groups and their points');
+is(scalar(() = $nodes[2]->ctl(qw(backup list -f tsv)) =~ /\tfull\t/g), 1, '... but for programs only the own group, as before');
+like($nodes[2]->ctl(qw(backup points -f tsv)), qr/^0 .*\t0,1\n.*^$point->{name}\t.*\t0,1,2\s/ms, '"backup points" reads all from the repository');
 
 # This holder has no process, so it is not noticed beforehand.
 $nodes[1]->sql(q{BEGIN; LOCK pg_dist_transaction IN ROW SHARE MODE; PREPARE TRANSACTION 'holder'}, database => 'citus');
@@ -91,11 +91,11 @@ $release->();
 $ledger->stop;
 $ledger->check('no transfer was lost');
 
-like(ctl($nodes[0], qw(backup now)), qr/^0 .*(?:Success: backup.*){3}Success: all groups/s, '"backup now" covers all groups');
+like($nodes[0]->ctl(qw(backup now)), qr/^0 .*(?:Success: backup.*){3}Success: all groups/s, '"backup now" covers all groups');
 is(scalar @{ $citus->group(2)->key_json('backup')->{backups} }, 2, '... also the last');
 ok($citus->wait_for('the verdict', sub { reasons_of($nodes[0]) eq '' }, every_ms => 500), '... and the reason is gone');
-like(ctl($nodes[0], qw(backup now --group 1)), qr/^0 (?!.*Group).*Success: backup/s, '--group names one');
-like(ctl($nodes[0], qw(backup verify)), qr/^0 .*(?:Group \d:.*was restored and checked.*){3}/s, '"backup verify" checks all groups on this node');
+like($nodes[0]->ctl(qw(backup now --group 1)), qr/^0 (?!.*Group).*Success: backup/s, '--group names one');
+like($nodes[0]->ctl(qw(backup verify)), qr/^0 .*(?:Group \d:.*was restored and checked.*){3}/s, '"backup verify" checks all groups on this node');
 ok($citus->group(2)->key_json('backup')->{verification}{at}, '... and records that in each');
 
 my %other = map { $_ => PatroniCluster::make_directory("$citus->{base}/$_") } qw(first second third fourth fifth);
@@ -104,41 +104,40 @@ sub repositories { return join ' ', map { $_->key_json('config')->{backup}{repos
 # A file in place of its stanza fails a group.
 my @obstacles = map { PatroniCluster::make_directory("$other{fourth}/$_") . '/' . $citus->group(2)->{scope} . '-2' } qw(archive backup);
 PatroniCluster::spew($_, '') for @obstacles;
-like(ctl($nodes[1], qw(backup enable --force --repository), $other{fourth}), qr/^1 .*failed for group 2/s, 'a change of the repository fails for one group');
+like($nodes[1]->ctl(qw(backup enable --force --repository), $other{fourth}), qr/^1 .*failed for group 2/s, 'a change of the repository fails for one group');
 is(repositories(), 'fourth fourth repository', '... which keeps the former one');
 unlink @obstacles;
-like(ctl($nodes[1], qw(backup enable --force --repository), $other{fourth}), qr/^0 (?!.*keeps its own)/s, 'the command is repeated');
+like($nodes[1]->ctl(qw(backup enable --force --repository), $other{fourth}), qr/^0 (?!.*keeps its own)/s, 'the command is repeated');
 is(repositories(), 'fourth fourth fourth', '... and that group follows');
 
 sub timeouts { return join ' ', map { $_->key_json('config')->{postgresql}{parameters}{archive_timeout} // 'none' } $citus->groups; }
 
-ctl($nodes[0], qw(edit-config --force --group), $_, '-p', 'archive_timeout=' . ($_ == 2 ? 900 : 600)) for 0 .. 2;
-like(ctl($nodes[1], qw(backup enable --force --replace-settings)), qr/^0 .*keeps its own.*--group 2/s, "--replace-settings runs on a worker's node");
+$nodes[0]->ctl(qw(edit-config --force --group), $_, '-p', 'archive_timeout=' . ($_ == 2 ? 900 : 600)) for 0 .. 2;
+like($nodes[1]->ctl(qw(backup enable --force --replace-settings)), qr/^0 .*keeps its own.*--group 2/s, "--replace-settings runs on a worker's node");
 is(timeouts(), 'none none 900', "... and removes only the values that this node's group has too");
 
-like(ctl($nodes[1], qw(backup enable --force --repository), $other{first}), qr/^0 .*gets the passphrase of the former one/s,
+like($nodes[1]->ctl(qw(backup enable --force --repository), $other{first}), qr/^0 .*gets the passphrase of the former one/s,
 	'the node that has enabled the backups gives another repository');
 is(repositories(), 'first first first', '... to all groups');
-like(ctl($nodes[0], qw(backup enable --force --repository), $other{second}), qr/^0 .*keeps its own.*--group 1/s, 'the coordinator gets another repository');
+like($nodes[0]->ctl(qw(backup enable --force --repository), $other{second}), qr/^0 .*keeps its own.*--group 1/s, 'the coordinator gets another repository');
 is(repositories(), 'second first second', '... with the group that had inherited the first, but not the one that had chosen it');
-like(ctl($nodes[2], qw(backup enable --force --repository), $other{third}), qr/^0 /, "the same command runs on a worker's node");
+like($nodes[2]->ctl(qw(backup enable --force --repository), $other{third}), qr/^0 /, "the same command runs on a worker's node");
 is(repositories(), 'second first third', '... and changes only that group');
 
-my ($derived) = ctl($nodes[0], qw(backup key)) =~ /^0 ([0-9a-f]{64})/ or die "there is no passphrase\n";
+my ($derived) = $nodes[0]->ctl(qw(backup key)) =~ /^0 ([0-9a-f]{64})/ or die "there is no passphrase\n";
 for my $node (@nodes)
 {
 	my $offset = $node->log_size;
 
 	$node->{config}{postgresql}{authentication}{replication}{password} = 'changed by hand';
-	$node->write_config;
-	$node->reload;
+	$node->reconfigure;
 	$node->wait_for_log(qr/could not decrypt/, $offset);
 }
 {
 	local $ENV{PGBACKREST_REPO1_CIPHER_PASS} = $derived;
-	like(ctl($nodes[0], qw(backup enable --force)), qr/^0 /, 'after the password was changed by hand, the passphrase is stored again');
+	like($nodes[0]->ctl(qw(backup enable --force)), qr/^0 /, 'after the password was changed by hand, the passphrase is stored again');
 }
-like(ctl($nodes[0], qw(backup enable --force --repository), $other{fifth}), qr/^0 /, 'a new repository is enabled');
-like(ctl($nodes[0], qw(backup key)), qr/^0 (?!$derived)[0-9a-f]{64}/, '... without the passphrase that the old password yields');
+like($nodes[0]->ctl(qw(backup enable --force --repository), $other{fifth}), qr/^0 /, 'a new repository is enabled');
+like($nodes[0]->ctl(qw(backup key)), qr/^0 (?!$derived)[0-9a-f]{64}/, '... without the passphrase that the old password yields');
 
 done_testing();

@@ -4,7 +4,7 @@
 use strict;
 use warnings;
 
-use Backups qw(ctl labels_in wait_for_backups);
+use Backups qw(labels_in wait_for_backups);
 use LocalSites;
 use PatroniCluster;
 use Restores qw(kept_on time_on);
@@ -66,21 +66,21 @@ $sites->insert('north', 1);
 my @restore = (qw(restore --force --time), time_on($primary));
 $sites->insert('north', 2);
 $sites->wait_until_ready('north');
-like(ctl($standby, @restore), qr/^1 .*cannot restore: this is the standby site.*on a node of site "north"/s, 'the standby site refuses the command');
+like($standby->ctl(@restore), qr/^1 .*cannot restore: this is the standby site.*on a node of site "north"/s, 'the standby site refuses the command');
 
 if ($is_long)
 {
 	my $parent = $standby->{directory};
 
 	chmod 0500, $parent;
-	like(ctl($primary, @restore), qr/^1 .*site "south", node1: directory .* must be writable.*Nothing was changed/s, 'a member of the other site that cannot keep its data prevents it');
+	like($primary->ctl(@restore), qr/^1 .*site "south", node1: directory .* must be writable.*Nothing was changed/s, 'a member of the other site that cannot keep its data prevents it');
 	chmod 0700, $parent;
 
 	begin_restore(@restore);
 	$sites->outlast_lease;
 	is($sites->key_json('sites')->{site}, 'north', 'no site takes over while the primary site is stopped');
-	like(ctl($standby, qw(site-failover --force --accept-data-loss)), qr/^1 .*is paused/s, '... not even on request');
-	like(ctl($primary, qw(restore --cancel)), qr/^0 /, 'the restore is canceled');
+	like($standby->ctl(qw(site-failover --force --accept-data-loss)), qr/^1 .*is paused/s, '... not even on request');
+	like($primary->ctl(qw(restore --cancel)), qr/^0 /, 'the restore is canceled');
 	is(end_of_restore(), 'canceled', '... and ends');
 	$sites->insert('north', 3);
 	$sites->wait_until_ready('north');
@@ -90,7 +90,7 @@ if ($is_long)
 
 my $before = $sites->key_json('sites');
 my $n_before = n_backups();
-like(ctl($primary, @restore), qr/^0 .*Success: the cluster is restored\n.*Site "south" follows/s, 'the restore succeeds');
+like($primary->ctl(@restore), qr/^0 .*Success: the cluster is restored\n.*Site "south" follows/s, 'the restore succeeds');
 is(all_rows(), everywhere('[1]'), 'all members of both sites have the restored data');
 is(scalar kept_on($_), 1, "$_->{name} of the standby site has kept its old data") for $south->nodes;
 my $lease = $sites->key_json('sites');
@@ -104,11 +104,11 @@ if ($is_long)
 	$sites->insert('north', 4);
 	$sites->wait_until_ready('north');
 	$sites->set_link(0);
-	like(ctl($primary, @restore, qw(--timeout 30)), qr/^0 .*Success: the cluster is restored.*does not follow yet/s, 'without the link, the command says that the standby site lags');
+	like($primary->ctl(@restore, qw(--timeout 30)), qr/^0 .*Success: the cluster is restored.*does not follow yet/s, 'without the link, the command says that the standby site lags');
 	is(join('', $sites->rows_of($south->nodes)), '', 'that site does not serve the undone data');
 	is(scalar kept_on($_), 1, "... and $_->{name} leaves it in place") for $south->nodes;
-	like(ctl($standby, qw(site-failover --force --accept-data-loss)), qr/^1 .*data from before the last restore/s, '... and does not take over with it');
-	like(ctl($primary, qw(restore --force --other-site-is-off --name unknown)), qr/^1 .*the target is not in the WAL.*Nothing was changed/s, 'another restore ends early meanwhile');
+	like($standby->ctl(qw(site-failover --force --accept-data-loss)), qr/^1 .*data from before the last restore/s, '... and does not take over with it');
+	like($primary->ctl(qw(restore --force --other-site-is-off --name unknown)), qr/^1 .*the target is not in the WAL.*Nothing was changed/s, 'another restore ends early meanwhile');
 	$sites->set_link(1);
 	$sites->wait_until_ready('north');
 	is(all_rows(), everywhere('[1]'), 'it follows when the link is back');
@@ -119,7 +119,7 @@ if ($is_long)
 	begin_restore(@restore);
 	$primary->kill9;
 	$primary->remove_traces;
-	like(ctl($standby, qw(site-failover --force --other-site-is-off)), qr/^0 /, 'the primary site is lost in the middle, and the other takes over by force');
+	like($standby->ctl(qw(site-failover --force --other-site-is-off)), qr/^0 /, 'the primary site is lost in the middle, and the other takes over by force');
 	$sites->insert('south', 6);
 	unlink $gate;
 	$primary->start;

@@ -4,7 +4,6 @@
 use strict;
 use warnings;
 
-use Backups qw(ctl);
 use LocalSites;
 use PatroniCluster;
 use Test::More;
@@ -57,7 +56,7 @@ sub find_directories
 sub run
 {
 	my ($node, @words) = @_;
-	my $said = ctl($node, @words);
+	my $said = $node->ctl(@words);
 
 	note($said);
 	find_directories();

@@ -16,7 +16,7 @@ plan skip_all => "this needs hosts with systemd: $obstacle" if $obstacle;
 plan skip_all => 'HAProxy or PgBouncer is not installed' unless Proxies::are_installed();
 plan skip_all => 'pgBackRest is not installed' unless PatroniCluster::program('pgbackrest');
 
-my $hosts = Hosts->new;
+my $hosts = Hosts->new(pause_s => 1);
 my $to = Hosts::major($ENV{NEXT_BINDIR});
 my ($north, $south, $proxy) = (1, 2, 3);    # the proxy's host is also the witness's third place
 my %name = ($north => 'north', $south => 'south');
@@ -25,24 +25,12 @@ my $psql = 'PGPASSWORD=secret psql -XAtq -v ON_ERROR_STOP=1 "host=10.0.0.3 user=
 my $sites = '/etc/patroni_bgw/sites';
 my $backups = '/var/lib/pgbackrest/backup/demo/backup.info';
 
-sub run_on { my (@arguments) = @_; return join ' ', $hosts->try_on(@arguments); }
-
-sub soon
-{
-	my ($what, $pattern, $host, $command) = @_;
-
-	return ok($hosts->wait_for($what, sub { my ($seen) = @_; (${$seen} = run_on($host, "sleep 1; $command")) =~ $pattern }), $what);
-}
-
 # Returns the command for the other site.
 sub add_proxy
 {
 	my ($host, $command) = @_;
-	my ($status, $script, $messages) = $hosts->try_on($host, $command);
 
-	$hosts->give_up("$command: $messages") if $status != 0;
-	$hosts->on($proxy, 'sh', input => $script);
-	return $messages =~ /^    (patroni_ctl proxy add .*) \| ssh 10.0.0.$proxy sh$/m ? $1 : '';
+	return $hosts->add_proxy($host, $command, $proxy) =~ /^    (patroni_ctl proxy add .*) \| ssh 10.0.0.$proxy sh$/m ? $1 : '';
 }
 
 sub install
@@ -55,13 +43,13 @@ sub install
 }
 
 sub n_backups { return $hosts->on($proxy, "grep -c '^[0-9-]*F=' $backups || true") + 0; }
-sub has_backups { my ($n, $what) = @_; return soon($what, qr/^0/, $proxy, "test \$(grep -c '^[0-9-]*F=' $backups) -ge $n"); }
+sub has_backups { my ($n, $what) = @_; return $hosts->soon($what, qr/^0/, $proxy, "test \$(grep -c '^[0-9-]*F=' $backups) -ge $n"); }
 
 sub is_ready
 {
 	my ($primary, $standby) = @_;
 
-	return soon("site $name{$standby} could take over", qr/$name{$standby} +\| standby +\| streaming .* automatic/, $primary, 'patroni_ctl list');
+	return $hosts->soon("site $name{$standby} could take over", qr/$name{$standby} +\| standby +\| streaming .* automatic/, $primary, 'patroni_ctl list');
 }
 
 # Each proxy must give these rows and this version from that host, and accept a write.
@@ -70,7 +58,7 @@ sub lead_to
 	my ($when, $host, $rows, $major) = @_;
 	my $query = q{UPDATE t SET id = id; SELECT inet_server_addr(), string_agg(id::text, ',' ORDER BY id), current_setting('server_version_num')::int / 10000 FROM t};
 
-	soon("$when: $_ leads to node $host", qr/^0 10.0.0.$host\|$rows\|$major/, $proxy, qq{$psql -p $port{$_} -c "$query"}) for sort keys %port;
+	$hosts->soon("$when: $_ leads to node $host", qr/^0 10.0.0.$host\|$rows\|$major/, $proxy, qq{$psql -p $port{$_} -c "$query"}) for sort keys %port;
 	return;
 }
 
@@ -91,7 +79,7 @@ sub fail_over
 $hosts->boot($_) for $north, $south, $proxy;
 $hosts->on($north, 'patroni_ctl setup --secure --scope demo --members 10.0.0.1 --clients 10.0.0.0/26 --force');
 $hosts->copy($north, '/etc/patroni_bgw/main.ca.crt', $proxy, '/root');
-soon('the first site has a primary', qr/\tLeader\trunning/, $north, 'patroni_ctl list -f tsv');
+$hosts->soon('the first site has a primary', qr/\tLeader\trunning/, $north, 'patroni_ctl list -f tsv');
 # time limits for a busy machine
 $hosts->on($north, 'patroni_ctl edit-config --force -s ttl=20 -s loop_wait=1 -s retry_timeout=9 -s heartbeat_timeout=15s');
 $hosts->on($north, 'cd /; runuser -u postgres -- psql -h /run/postgresql -Xq -v ON_ERROR_STOP=1',
@@ -105,7 +93,7 @@ for my $host ($north, $south, $proxy)
 	install('witness.yml', $host);
 	$hosts->on($host, 'patroni_ctl setup --witness --force /etc/patroni_bgw/witness.yml');
 }
-soon('the witness is up', qr/^0 .*leader/s, $north, 'patroni_ctl -c /etc/patroni_bgw/witness.yml store');
+$hosts->soon('the witness is up', qr/^0 .*leader/s, $north, 'patroni_ctl -c /etc/patroni_bgw/witness.yml store');
 install('north/main.yml', $north);
 $hosts->on($north, 'patroni_ctl reload demo --force');
 install('south/*', $south);
@@ -115,7 +103,7 @@ $hosts->on($proxy, 'cat > /etc/haproxy/local.cfg', input => "global\n setenv CON
 add_proxy($south, add_proxy($north, "patroni_ctl proxy add $_")) for 'haproxy 10.0.0.3', 'pgbouncer 10.0.0.3 --databases app';
 for my $host ($north, $south)
 {
-	soon("node $host has the proxies", qr/^0/, $host, 'grep -q haproxy /var/lib/postgresql/*/demo.patroni-config');
+	$hosts->soon("node $host has the proxies", qr/^0/, $host, 'grep -q haproxy /var/lib/postgresql/*/demo.patroni-config');
 	$hosts->on($host, 'patroni_ctl renew-certificate');
 }
 lead_to('at first', $north, '1', Hosts::major());
@@ -124,16 +112,16 @@ has_backups(1, 'there is a backup');
 chomp(my $time = $hosts->on($proxy, "$psql -p 5000 -c 'SELECT clock_timestamp() FROM pg_sleep(1)'"));
 $hosts->on($proxy, "$psql -p 5000 -c 'INSERT INTO t VALUES (2)'");
 my $n_before = n_backups();
-like(run_on($north, "patroni_ctl restore --force --time '$time'"), qr/^0 .*Success: the cluster is restored\n.*Site "south" follows/s, 'one command restores both sites');
+like($hosts->run_on($north, "patroni_ctl restore --force --time '$time'"), qr/^0 .*Success: the cluster is restored\n.*Site "south" follows/s, 'one command restores both sites');
 has_backups($n_before + 1, '... and a backup follows');
 fail_over('after the restore', $north, $south, '1', Hosts::major());
 
 $hosts->install_next($_) for $north, $south;
 $hosts->on($proxy, "$psql -p 5000 -c 'INSERT INTO t VALUES (3)'");
 $n_before = n_backups();
-like(run_on($south, "patroni_ctl upgrade --force --timeout 120 --to $to"), qr/^0 (?!.*cloned).*Site "north" follows/s, 'one command upgrades both sites');
+like($hosts->run_on($south, "patroni_ctl upgrade --force --timeout 120 --to $to"), qr/^0 (?!.*cloned).*Site "north" follows/s, 'one command upgrades both sites');
 has_backups($n_before + 1, '... and a backup follows');
 fail_over('after the upgrade', $south, $north, '1,3', $to);
-like(run_on($north, 'patroni_ctl upgrade finish --force'), qr/^0 /, 'the upgrade is finished in both');
+like($hosts->run_on($north, 'patroni_ctl upgrade finish --force'), qr/^0 /, 'the upgrade is finished in both');
 
 done_testing();

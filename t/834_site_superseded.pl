@@ -3,7 +3,7 @@
 use strict;
 use warnings;
 
-use Backups qw(ctl wait_for_backups);
+use Backups qw(wait_for_backups);
 use JSON::PP;
 use LocalSites;
 use PatroniCluster;
@@ -30,7 +30,7 @@ my $time = time_on($primary);
 $sites->insert('north', 2);
 $sites->wait_until_ready('north');
 $_->stop for $south->nodes;
-like(ctl($primary, qw(restore --force --other-site-is-off --time), $time), qr/^0 .*Success: the cluster is restored/s, 'the primary site is restored alone');
+like($primary->ctl(qw(restore --force --other-site-is-off --time), $time), qr/^0 .*Success: the cluster is restored/s, 'the primary site is restored alone');
 
 # This is what remains if the leader of a later restore is lost while it checks the other site.
 my $former = $sites->key_json('sites_operation');
@@ -42,7 +42,7 @@ my $former = $sites->key_json('sites_operation');
 $_->start for $south->nodes;
 ok($sites->wait_for("$_->{name} names the command", sub { $_->log_text(0) =~ /waits for its replacement; .*: patroni_ctl site-rebuild \[Rule/ }), "$_->{name} names the command")
   for $south->nodes;
-like(ctl($standby, qw(site-rebuild --force)), qr/^0 .*Success: all members of this site receive WAL/s, 'the command succeeds');
+like($standby->ctl(qw(site-rebuild --force)), qr/^0 .*Success: all members of this site receive WAL/s, 'the command succeeds');
 $sites->insert('north', 3);
 $sites->wait_until_ready('north');
 is(join(' ', $sites->rows_of($south->nodes)), '[1,3] [1,3]', '... and the standby site has the restored data');

@@ -17,21 +17,12 @@ my $obstacle = Hosts::obstacle();
 plan skip_all => "the procedures of the manual need hosts with systemd: $obstacle" if $obstacle;
 plan skip_all => 'pgBackRest is not installed' unless PatroniCluster::program('pgbackrest');
 
-my $hosts = Hosts->new;
+my $hosts = Hosts->new(pause_s => 2);
 my @all = (1, 2, 3);
 my $psql = 'cd /; runuser -u postgres -- psql -XAtq -v ON_ERROR_STOP=1';
 
 # A group of one node has no standby.
 my $is_ready = qr/no standby can take over.*problems: 1\b/s;
-
-sub run_on { my (@arguments) = @_; return join ' ', $hosts->try_on(@arguments); }
-
-sub soon
-{
-	my ($what, $pattern, $host, $command) = @_;
-
-	return ok($hosts->wait_for($what, sub { my ($seen) = @_; (${$seen} = run_on($host, "sleep 2; $command")) =~ $pattern }), $what);
-}
 
 $hosts->boot($_) for @all;
 $hosts->on(1, 'patroni_ctl setup --secure --scope demo --citus shop --members c=10.0.0.1 --worker w1=10.0.0.2 --worker w2=10.0.0.3 --backup-repository /var/lib/pgbackrest --encrypt --force');
@@ -43,18 +34,18 @@ for my $host (2, 3)
 	$hosts->copy(1, '/etc/patroni_bgw/main.*', $host, '/etc/patroni_bgw');
 	$hosts->on($host, 'patroni_ctl setup --force');
 }
-soon('the groups are registered', qr/^0 3/, 1, "$psql -d shop -c 'SELECT count(*) FROM pg_dist_node WHERE isactive'");
+$hosts->soon('the groups are registered', qr/^0 3/, 1, "$psql -d shop -c 'SELECT count(*) FROM pg_dist_node WHERE isactive'");
 $hosts->on(1, "$psql -d shop", input => q{CREATE TABLE account (id int PRIMARY KEY); SELECT create_distributed_table('account', 'id', shard_count => 4);});
-soon('check finds nothing else', $is_ready, 1, 'patroni_ctl check');
+$hosts->soon('check finds nothing else', $is_ready, 1, 'patroni_ctl check');
 like($hosts->on(1, 'patroni_ctl show-config'), qr/point_interval: 5min/, 'a new cluster creates restore points');
-like(run_on(1, "patroni_ctl rotate-password $_ --force"), qr/^1 .*Changing passwords by hand/s, "rotate-password $_ names the procedure") for qw(all key);
+like($hosts->run_on(1, "patroni_ctl rotate-password $_ --force"), qr/^1 .*Changing passwords by hand/s, "rotate-password $_ names the procedure") for qw(all key);
 
 my $check = PasswordsByHand::follow($hosts, members => \@all, primaries => \@all, backups => [1]);
 
-soon("after it, check finds nothing else on host $_", $is_ready, $_, $check) for @all;
-like(run_on($_, "$psql -d shop -c 'INSERT INTO account SELECT generate_series(${_}00, ${_}20)'"), qr/^0 /, "host $_ writes to all shards") for @all;
+$hosts->soon("after it, check finds nothing else on host $_", $is_ready, $_, $check) for @all;
+like($hosts->run_on($_, "$psql -d shop -c 'INSERT INTO account SELECT generate_series(${_}00, ${_}20)'"), qr/^0 /, "host $_ writes to all shards") for @all;
 
 $hosts->on(3, $psql, input => q{ALTER ROLE replicator PASSWORD 'forgotten'});
-like(run_on(1, $check), qr/^1 .*^demo: the primary of Citus group 2 refuses this node's replication password.*problems: 2\b/ms, 'the coordinator finds a group with another password');
+like($hosts->run_on(1, $check), qr/^1 .*^demo: the primary of Citus group 2 refuses this node's replication password.*problems: 2\b/ms, 'the coordinator finds a group with another password');
 
 done_testing();

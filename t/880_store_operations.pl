@@ -3,7 +3,7 @@
 use strict;
 use warnings;
 
-use Backups qw(archive_segment ctl);
+use Backups qw(archive_segment);
 use PatroniCluster;
 use Restores qw(backed_up_cluster);
 use StoreTests;
@@ -24,22 +24,22 @@ my $leader = $cluster->settle;
 
 test_contract($cluster, 'keys');
 
-like(ctl($leader, qw(edit-config --force --set backup.options.compress-level=1)), qr/^0 /, 'a change that the members try first is stored');
+like($leader->ctl(qw(edit-config --force --set backup.options.compress-level=1)), qr/^0 /, 'a change that the members try first is stored');
 $cluster->settle;
 
 my $began = $leader->sql('SELECT now()');
-like(ctl($leader, qw(restart --rolling --force), $cluster->{scope}), qr/^0 /, 'a rolling restart succeeds');
+like($leader->ctl(qw(restart --rolling --force), $cluster->{scope}), qr/^0 /, 'a rolling restart succeeds');
 is($_->sql("SELECT pg_postmaster_start_time() > '$began'"), 't', "$_->{name} was restarted") for $cluster->nodes;
 $leader = $cluster->settle;
 
-like(ctl($leader, qw(stop-cluster --force)), qr/^0 /, 'the cluster is stopped');
+like($leader->ctl(qw(stop-cluster --force)), qr/^0 /, 'the cluster is stopped');
 ok(!-e "$_->{data_directory}/postmaster.pid", "$_->{name} is down") for $cluster->nodes;
-like(ctl($leader, qw(start-cluster --force)), qr/^0 /, 'the cluster is started');
+like($leader->ctl(qw(start-cluster --force)), qr/^0 /, 'the cluster is started');
 is($cluster->settle->{name}, $leader->{name}, 'it has the same primary');
 
 $leader->sql($_) for 'CREATE TABLE t AS SELECT 42', "SELECT pg_create_restore_point('before')", 'DROP TABLE t';
 archive_segment($leader);
-like(ctl($leader, qw(restore --name before --force)), qr/^0 /, 'a restore succeeds');
+like($leader->ctl(qw(restore --name before --force)), qr/^0 /, 'a restore succeeds');
 $cluster->settle;
 is($_->sql('TABLE t'), 42, "$_->{name} has the dropped table") for $cluster->nodes;
 

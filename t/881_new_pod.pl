@@ -4,7 +4,7 @@
 use strict;
 use warnings;
 
-use Backups qw(archive_segment ctl reasons_of small_wal);
+use Backups qw(archive_segment reasons_of small_wal);
 use PatroniCluster;
 use Test::More;
 
@@ -34,7 +34,7 @@ sub enable
 {
 	local $ENV{PGBACKREST_REPO1_CIPHER_PASS} = 'the-passphrase-of-the-pod';
 
-	return ctl($node, qw(backup enable --force --repository), $repository);
+	return $node->ctl(qw(backup enable --force --repository), $repository);
 }
 
 sub start_at_new_address
@@ -51,7 +51,7 @@ $cluster->start;
 like(enable(), qr/^0 /, 'encrypted backups are enabled');
 is(($cluster->patroni_ctl({ environment => { PGUSER => 'postgres' } }, $_))[0], 0, "$_ uses the configured password for the superuser in PGUSER") for qw(explain events);
 $cluster->wait_for('the member has checked the repository', sub { $cluster->key_json('backup')->{members}{node1} });
-like(ctl($node, qw(upgrade finish --force)), qr/^0 .*no upgrade to finish/s, 'an upgrade that did not happen is not reported as finished');
+like($node->ctl(qw(upgrade finish --force)), qr/^0 .*no upgrade to finish/s, 'an upgrade that did not happen is not reported as finished');
 $node->stop;
 
 my $snapshot = new_member('snapshot');
@@ -73,7 +73,7 @@ $node->{config}{postgresql}{authentication}{replication}{password} = 'from anoth
 $cluster->delete_key($_) for qw(secrets);
 unlink glob "$node->{directory}/patroni{-node.*,.sec*}";
 start_at_new_address();
-$cluster->is_soon(sub { scalar(ctl($node, 'list') =~ /could not decrypt backup\.cipher_pass/) }, 1, 'the verdict names a passphrase that cannot be decrypted');
+$cluster->is_soon(sub { scalar($node->ctl('list') =~ /could not decrypt backup\.cipher_pass/) }, 1, 'the verdict names a passphrase that cannot be decrypted');
 like(enable(), qr/^0 /, "it is stored again, although the owner's file has the former address");
 $cluster->is_soon(sub { reasons_of($node) }, '', '... which repairs the backups');
 

@@ -12,13 +12,12 @@ use Test::More;
 plan skip_all => CitusCluster::MISSING unless CitusCluster::is_installed();
 
 # With this tag, the address of a former primary does not return to pg_dist_node.
+my @in = (database => CitusCluster::DATABASE);
 my $citus = CitusCluster->new('address', dcs => { LONG_LEASE }, parameters => { wal_level => 'logical', max_worker_processes => 16 },
 	config => sub { my (undef, $config) = @_; $config->{tags}{noloadbalance} = JSON::PP::true });
 my (undef, $source, $other) = $citus->groups;
 my ($coordinator) = $citus->nodes;
 my $mover = q{SELECT DISTINCT pid FROM pg_locks WHERE locktype = 'advisory' AND objsubid = 16};
-
-sub sql { my ($sql) = @_; return $coordinator->sql($sql, database => CitusCluster::DATABASE); }
 
 sub wait_until
 {
@@ -41,7 +40,7 @@ sub switch_over
 
 $citus->start;
 $citus->wait_for_metadata;
-sql(<<'SQL');
+$coordinator->sql(<<'SQL', @in);
 CREATE TABLE t (id int PRIMARY KEY);
 SELECT create_distributed_table('t', 'id', shard_count => 2);
 INSERT INTO t SELECT generate_series(1, 100);
@@ -50,22 +49,22 @@ SQL
 
 # --- a move from group 1 to the coordinator, which waits while it creates the shard there ---
 
-my $shard = sql('SELECT shardid FROM pg_dist_placement WHERE groupid = 1');
+my $shard = $coordinator->sql('SELECT shardid FROM pg_dist_placement WHERE groupid = 1', @in);
 
-sql("SET citus.enable_ddl_propagation = off; BEGIN; CREATE TABLE t_$shard (); PREPARE TRANSACTION 'obstacle'");
-sql(q{SELECT citus_rebalance_start('by_shard_count', drain_only => true, shard_transfer_mode => 'force_logical')});
+$coordinator->sql("SET citus.enable_ddl_propagation = off; BEGIN; CREATE TABLE t_$shard (); PREPARE TRANSACTION 'obstacle'", @in);
+$coordinator->sql(q{SELECT citus_rebalance_start('by_shard_count', drain_only => true, shard_transfer_mode => 'force_logical')}, @in);
 wait_until(q{SELECT count(*) > 0 FROM pg_locks WHERE locktype = 'transactionid' AND NOT granted});
-my $pid = sql($mover);
+my $pid = $coordinator->sql($mover, @in);
 
 like($pid, qr/^\d+$/, 'the move holds its lock');
 switch_over($other);
-is(sql($mover), $pid, 'it survives the switchover of another group');
+is($coordinator->sql($mover, @in), $pid, 'it survives the switchover of another group');
 switch_over($source);
-sql(q{ROLLBACK PREPARED 'obstacle'});
+$coordinator->sql(q{ROLLBACK PREPARED 'obstacle'}, @in);
 ok(wait_until(q{SELECT state = 'finished' FROM pg_dist_background_job}), 'the rebalance finishes after a switchover of the source');
 unlike($coordinator->log_text, qr/terminated by signal/, 'the coordinator has not crashed');
-is(sql('SELECT count(*) FROM pg_dist_placement WHERE groupid = 1'), 0, 'the shard has moved');
-is(sql('SELECT count(*) FROM t'), 100, 'with its rows');
+is($coordinator->sql('SELECT count(*) FROM pg_dist_placement WHERE groupid = 1', @in), 0, 'the shard has moved');
+is($coordinator->sql('SELECT count(*) FROM t', @in), 100, 'with its rows');
 
 # --- a group that the coordinator has never been able to check ---
 
@@ -76,8 +75,7 @@ sub check_anew
 	my $offset = $coordinator->log_size;
 
 	$coordinator->{config}{citus}{databases} = $databases;
-	$coordinator->write_config;
-	$coordinator->reload;
+	$coordinator->reconfigure;
 	return $coordinator->wait_for_log(qr/could not check the data of group 2: [^\n]*:$unreachable->{port}\b/, $offset);
 }
 
@@ -96,8 +94,8 @@ $empty->{config}{citus}{database} = 'later';
 $empty->write_config;
 $empty->start;
 $coordinator->wait_for_log(qr/could not check the data of group 2: [^\n]*:$empty->{port}\b/);
-is(sql('SELECT nodeport FROM pg_dist_node WHERE groupid = 2'), $lost->{port}, 'the empty server has not got the row');
+is($coordinator->sql('SELECT nodeport FROM pg_dist_node WHERE groupid = 2', @in), $lost->{port}, 'the empty server has not got the row');
 check_anew([], $empty);
-is(sql('SELECT nodeport FROM pg_dist_node WHERE groupid = 2'), $lost->{port}, '... even from a process that has never seen the real group');
+is($coordinator->sql('SELECT nodeport FROM pg_dist_node WHERE groupid = 2', @in), $lost->{port}, '... even from a process that has never seen the real group');
 
 done_testing();

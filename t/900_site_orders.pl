@@ -4,7 +4,6 @@
 use strict;
 use warnings;
 
-use Backups qw(ctl);
 use Digest::SHA qw(hmac_sha256_hex);
 use JSON::PP;
 use LocalSites;
@@ -24,7 +23,7 @@ sub has_run { return unlink "$bin/has_run"; }
 
 sub check_upgrade
 {
-	like(ctl($primary, qw(upgrade check --timeout 120 --to), $next, '--bin-dir', $bin, '--archive-command', 'store --password hunter2 %p'),
+	like($primary->ctl(qw(upgrade check --timeout 120 --to), $next, '--bin-dir', $bin, '--archive-command', 'store --password hunter2 %p'),
 		qr/^1 .*site "south", node1: /s, 'the primary site has an upgrade checked');
 	ok(has_run(), '... and the standby site runs its programs');
 	return $sites->key_json('sites_operation');

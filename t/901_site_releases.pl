@@ -4,7 +4,7 @@
 use strict;
 use warnings;
 
-use Backups qw(ctl labels_in);
+use Backups qw(labels_in);
 use LocalSites;
 use PatroniCluster;
 use Restores qw(time_on);
@@ -66,13 +66,13 @@ sub restore
 
 	insert();
 	$sites->wait_until_ready($primary);
-	return ctl($node{$primary}, qw(restore --force --time), $time, @options);
+	return $node{$primary}->ctl(qw(restore --force --time), $time, @options);
 }
 
 $sites->wait_for('there is a backup', sub { n_backups() });
 fail_over('new');
 like(restore(), qr/^1 .*site "north", node1: .*install patroni_bgw 1.6 or later.*Nothing was changed/s, 'a restore from the old release is refused');
-unlike(ctl($node{north}, 'check'), qr/checksum of the roles/, 'the releases do not disagree about the passwords');
+unlike($node{north}->ctl('check'), qr/checksum of the roles/, 'the releases do not disagree about the passwords');
 fail_over('old');
 like(restore(), qr/^0 .*Success: the cluster is restored\n.*Site "south" follows/s, 'the old release follows a restore of the new one');
 pop @rows;

@@ -5,7 +5,7 @@ use strict;
 use warnings;
 
 use PatroniCluster;
-use SetupCluster qw(setup_cluster ctl_on etcd_leader join_node adapt_to_tests);
+use SetupCluster qw(setup_cluster etcd_leader join_node adapt_to_tests);
 use Test::More;
 
 plan skip_all => 'network namespaces cannot be made' unless PatroniCluster::can_cut_networks();
@@ -14,17 +14,17 @@ plan skip_all => 'setup gives its files to the user postgres' if ($ENV{TEST_USER
 my $cluster = setup_cluster('witness', members => 4, spare => 1, edit => \&adapt_to_tests);
 my ($one, $two, $former, $witness) = $cluster->nodes;
 
-sub password_of { my ($node, $role) = @_; return (ctl_on($node, 'show-password', $role) =~ /^0 (\S+)/)[0] // BAIL_OUT("no password of $role"); }
+sub password_of { my ($node, $role) = @_; return ($node->ctl('show-password', $role) =~ /^0 (\S+)/)[0] // BAIL_OUT("no password of $role"); }
 
 $_->start for $one, $two;
 $former->start(program => 'patroni_store');
 $cluster->wait_for('a member streams', sub { grep { $_->log_text(0) =~ /setting the .sync key to "/ } $one, $two }, timeout => 300);
 etcd_leader($cluster);
 $former->stop;
-$cluster->wait_for('the DCS has a leader', sub { ctl_on($one, 'store') =~ /\| leader/ }, every_ms => 500);
-like(ctl_on($one, qw(node replace --witness --force), $former->{host}, $witness->{host}), qr/^0 /, 'the witness node is replaced');
+$cluster->wait_for('the DCS has a leader', sub { $one->ctl('store') =~ /\| leader/ }, every_ms => 500);
+like($one->ctl(qw(node replace --witness --force), $former->{host}, $witness->{host}), qr/^0 /, 'the witness node is replaced');
 
-my $export = ctl_on($one, qw(node export), $witness->{host});
+my $export = $one->ctl(qw(node export), $witness->{host});
 
 is(join(' ', grep { index($export, password_of($one, $_)) >= 0 } qw(dcs restapi superuser replication)), 'dcs', 'its export has only the password of the DCS');
 unlike($export, qr/PRIVATE KEY/, '... and no private key');
@@ -44,7 +44,7 @@ PatroniCluster::spew($witness->{yaml}, $reduced);
 $witness->start(program => 'patroni_store');
 $witness->wait_for_log(qr/this etcd member has a vote/);
 ok(etcd_leader($cluster), 'it votes');
-like(ctl_on($one, qw(rotate-password --force all)), qr/^0 /, 'all passwords can be rotated');
+like($one->ctl(qw(rotate-password --force all)), qr/^0 /, 'all passwords can be rotated');
 is(password_of($witness, 'dcs'), password_of($one, 'dcs'), '... and it uses the new one of the DCS');
 
 done_testing();

@@ -3,7 +3,7 @@
 use strict;
 use warnings;
 
-use Backups qw(ctl wait_for_backups);
+use Backups qw(wait_for_backups);
 use File::Path qw(remove_tree);
 use LocalSites;
 use PatroniCluster;
@@ -32,7 +32,7 @@ $primary->stop;
 remove_tree($primary->{data_directory});
 $primary->start;
 $sites->wait_for('the member is back', sub { $north->key('members/node1') });
-like(ctl($primary, qw(restore --force --time), $time), qr/^0 .*Success: the cluster is restored\n.*Site "south" follows/s, 'the restore succeeds');
+like($primary->ctl(qw(restore --force --time), $time), qr/^0 .*Success: the cluster is restored\n.*Site "south" follows/s, 'the restore succeeds');
 is(join(' ', $sites->rows_of($primary, $standby)), '[1] [1]', 'both sites have the restored data');
 
 done_testing();

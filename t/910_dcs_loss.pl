@@ -7,12 +7,10 @@ use warnings;
 use PatroniCluster;
 use Test::More;
 
-my $cluster = PatroniCluster->new('loss', dcs => { ttl => 20, retry_timeout => 8, synchronous_mode => 'quorum' },
+my $cluster = PatroniCluster->new('loss', commands => { timeout => 180 }, dcs => { ttl => 20, retry_timeout => 8, synchronous_mode => 'quorum' },
 	config => sub { $_[1]{restapi}{authentication} = { username => 'operator', password => 'rest' } },
 	node => { node3 => { tags => { nofailover => JSON::PP::true } } });
 my ($one, $two, $tagged) = $cluster->nodes;
-
-sub ctl { my (@arguments) = @_; return join ' ', $cluster->patroni_ctl(@arguments); }
 
 sub lose_dcs
 {
@@ -33,7 +31,7 @@ sub start_until
 
 $cluster->start;
 $one->sql('CREATE TABLE t (i int)');
-ctl(qw(edit-config --force --pg work_mem=7MB));
+$cluster->ctl(qw(edit-config --force --pg work_mem=7MB));
 $cluster->settle;
 $cluster->wait_for('node2 has recorded the members', sub {
 	my $file = "$two->{data_directory}/patroni.members.json";
@@ -48,14 +46,14 @@ $tagged->wait_for_sql('SELECT count(*) = 1 FROM t');
 lose_dcs();
 PatroniCluster::remove_tree($one->{data_directory});
 ok(start_until($two, qr/the DCS has lost its data, and member "node1" is down/), 'a stale standby that starts first waits');
-like(ctl('list'), qr/patroni_ctl failover/, 'the verdict names the command');
+like($cluster->ctl('list'), qr/patroni_ctl failover/, 'the verdict names the command');
 ok(start_until($one, qr/Rule "data-elsewhere"/), 'an empty member does not run initdb');
 $tagged->start;
 $two->wait_for_log(qr/received the WAL of "node3"/);
 $two->wait_for_sql('SELECT count(*) = 1 FROM t');
-like(ctl('explain'), qr/the DCS has lost its data/, 'the lost disk may have had more commits');
+like($cluster->ctl('explain'), qr/the DCS has lost its data/, 'the lost disk may have had more commits');
 is($cluster->key('leader'), undef, 'so no member is elected');
-like(ctl(qw(failover --candidate node2 --force)), qr/Former member node1 has no data.*Successfully failed over/s,
+like($cluster->ctl(qw(failover --candidate node2 --force)), qr/Former member node1 has no data.*Successfully failed over/s,
 	'until an operator names one, who is warned') or die "no failover\n";
 $cluster->wait_for_leader(is => $two);
 $cluster->settle;
@@ -63,7 +61,7 @@ is($_->sql('TABLE t'), 42, "$_->{name} has the commit") for $cluster->nodes;
 unlike($tagged->log_text, qr/rewinding/, 'the tagged standby was not rewound');
 
 # The DCS of a stopped cluster is replaced, and a data directory is moved.
-like(ctl(qw(stop-cluster --force)), qr/Success/, 'the cluster is stopped');
+like($cluster->ctl(qw(stop-cluster --force)), qr/Success/, 'the cluster is stopped');
 lose_dcs();
 rename $one->{data_directory}, "$one->{data_directory}.moved" or die "could not move the data directory: $!\n";
 $one->{config}{postgresql}{data_dir} = $one->{data_directory} .= '.moved';
@@ -72,7 +70,7 @@ $_->start for $cluster->nodes;
 my $config = $cluster->wait_for('the configuration is back', sub { $cluster->key_json('config') });
 is($config->{postgresql}{parameters}{work_mem}, '7MB', 'the configuration has its last change');
 $cluster->wait_for('node2 is registered', sub { $cluster->key('members/node2') });
-like(ctl('resume'), qr/Success/, 'the cluster can be resumed');
+like($cluster->ctl('resume'), qr/Success/, 'the cluster can be resumed');
 is($cluster->settle->sql('TABLE t'), 42, 'with all members present, one is elected automatically');
 
 # The DCS is lost while the primary runs and a member is down.
@@ -82,13 +80,13 @@ $cluster->stop_etcd;
 PatroniCluster::remove_tree("$cluster->{store_directory}/data");
 $cluster->start_etcd;
 ok($cluster->wait_for('the roster is written', sub { $cluster->key_json('roster') })->{node3}, 'a member that is down is still expected');
-like(ctl('list'), qr/member "node3" is down/, '... and reported');
+like($cluster->ctl('list'), qr/member "node3" is down/, '... and reported');
 $tagged->start;
 $cluster->settle;
 
 # The supervisors keep running during the removal.
-like(ctl(qw(stop-cluster --force)), qr/Success/, 'the cluster is stopped again');
-like(ctl({ input => "$cluster->{scope}\nYes I am aware\n" . ($cluster->key('leader') // '') . "\n" }, 'remove', $cluster->{scope}),
+like($cluster->ctl(qw(stop-cluster --force)), qr/Success/, 'the cluster is stopped again');
+like($cluster->ctl({ input => "$cluster->{scope}\nYes I am aware\n" . ($cluster->key('leader') // '') . "\n" }, 'remove', $cluster->{scope}),
 	qr/^0 /, 'and removed');
 $_->stop for $cluster->nodes;
 is($cluster->key($_), undef, "no member has written \"$_\" back") for qw(config initialize);

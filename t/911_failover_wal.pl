@@ -4,7 +4,7 @@
 use strict;
 use warnings;
 
-use Backups qw(ctl small_wal);
+use Backups qw(small_wal);
 use PatroniCluster;
 use Test::More;
 
@@ -55,9 +55,8 @@ sub fail_over
 	$primary->sql("INSERT INTO t VALUES ($row)");
 	$ahead->wait_for_sql("SELECT count(*) = 1 FROM t WHERE i = $row");
 	$ahead->{config}{tags}{nofailover} = JSON::PP::true;
-	$ahead->write_config;
-	$ahead->reload;
-	ctl($ahead, qw(edit-config --force --set maximum_lag_on_failover=1));
+	$ahead->reconfigure;
+	$ahead->ctl(qw(edit-config --force --set maximum_lag_on_failover=1));
 	my $lsn = $primary->sql(q{SELECT pg_current_wal_flush_lsn() - '0/0'});
 
 	$cluster->wait_for('the DCS is current', sub { $cluster->key_json("members/$ahead->{name}")->{tags}{nofailover} && $cluster->key_json('status')->{optime} >= $lsn });
@@ -67,7 +66,7 @@ sub fail_over
 	$stale->start;
 	$stale->wait_for_log(qr/Rule "lagging"/, $offset);
 	$cluster->wait_for('the candidate runs', sub { $cluster->key_json("members/$stale->{name}")->{state} eq 'running' });
-	like(ctl($ahead, qw(failover --force --candidate), $stale->{name}, @options), qr/Successfully failed over/, "failover @options");
+	like($ahead->ctl(qw(failover --force --candidate), $stale->{name}, @options), qr/Successfully failed over/, "failover @options");
 	$cluster->wait_for_leader(is => $stale);
 	$primary->start;
 	$cluster->settle;
@@ -79,7 +78,7 @@ is(fail_over($behind, $lost, $slow, -2, '--discard-wal'), 0, '... gives it up');
 is($lost->sql('SELECT count(*) FROM t WHERE i = -2'), 0, '... and the other standby is rewound');
 
 # A former primary is the only candidate, and the tagged standby has the timeline of its successor.
-ctl($lost, qw(edit-config --force --set maximum_lag_on_failover=1000000000));
+$lost->ctl(qw(edit-config --force --set maximum_lag_on_failover=1000000000));
 $cluster->settle;
 $slow->stop;
 $cluster->wait_for_leader(is => $behind)->sql('INSERT INTO t VALUES (-3)');

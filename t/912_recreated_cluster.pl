@@ -4,7 +4,6 @@
 use strict;
 use warnings;
 
-use Backups qw(ctl);
 use PatroniCluster;
 use Test::More;
 
@@ -49,7 +48,7 @@ sub waits_for
 
 $cluster->start;
 $one->sql('CREATE TABLE t AS SELECT 42');
-ctl($one, qw(edit-config --force --pg work_mem=7MB));
+$one->ctl(qw(edit-config --force --pg work_mem=7MB));
 
 stop_all();
 remove_with('patronictl');
@@ -83,7 +82,7 @@ remove_with('patronictl');
 rename $data, "$data.away" or die "could not move the data directory: $!\n";
 waits_for($standby, $primary, 'a standby waits for the last primary');
 $primary->start;
-ok($cluster->wait_for('the reason', sub { ctl($standby, qw(explain -f tsv)) =~ /$primary->{name}"+ has no data/ }), '... also if that is empty');
+ok($cluster->wait_for('the reason', sub { $standby->ctl(qw(explain -f tsv)) =~ /$primary->{name}"+ has no data/ }), '... also if that is empty');
 $_->stop for $primary, $standby;
 PatroniCluster::remove_tree($_->{data_directory}) for $primary, $standby;
 rename "$data.away", $data or die "could not move the data directory: $!\n";
@@ -119,7 +118,7 @@ $cluster->wait_for('it is initialized', sub { $cluster->key('initialize') && $cl
 $two->start;
 is($two->wait_for_exit, 6, 'the member with the data exits');
 $cluster->delete_key('members/node2');
-like(ctl($one, 'list') =~ s/\s+/ /gr, qr/degraded.*"node2" is down: it has the data of an earlier cluster.*patroni_ctl remove/, 'the verdict names it, and the way back');
+like($one->ctl('list') =~ s/\s+/ /gr, qr/degraded.*"node2" is down: it has the data of an earlier cluster.*patroni_ctl remove/, 'the verdict names it, and the way back');
 
 # The command must not depend on the roster, which knows only the members that have started meanwhile.
 $cluster->wait_for('it is synchronous', sub { $cluster->key('sync') });
@@ -129,7 +128,7 @@ PatroniCluster::remove_tree($one->{data_directory});
 remove_with('patroni_ctl');
 waits_for($two, $one, 'that removal does not concern the earlier cluster');
 $cluster->wait_for('it runs', sub { $cluster->key_json('members/node2')->{state} eq 'running' });
-like(ctl($two, qw(failover --candidate node2 --force)), qr/Successfully failed over/, 'the operator gives up the lost disk');
+like($two->ctl(qw(failover --candidate node2 --force)), qr/Successfully failed over/, 'the operator gives up the lost disk');
 is($cluster->wait_for_leader->sql(q{SELECT *, current_setting('work_mem') FROM t}), '42|7MB', 'the data and the configuration are back');
 
 $two->stop;

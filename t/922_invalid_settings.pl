@@ -3,7 +3,6 @@
 use strict;
 use warnings;
 
-use Backups qw(ctl);
 use File::Copy qw(copy);
 use PatroniCluster;
 use Test::More;
@@ -13,7 +12,7 @@ my $cluster = PatroniCluster->new('invalid_settings', members => 2, dcs => { ttl
 	config => sub { $_[1]{restapi}{authentication} = { username => 'operator', password => 'rest' } });
 my ($one, $two) = $cluster->nodes;
 
-sub edit { my @pairs = @_; return ctl($one, 'edit-config', '--force', map { ('--pg', $_) } @pairs); }
+sub edit { my @pairs = @_; return $one->ctl('edit-config', '--force', map { ('--pg', $_) } @pairs); }
 
 sub reports
 {
@@ -57,20 +56,18 @@ is($one->sql('SHOW timezone'), 'Europe/Berlin', '... and takes effect');
 my $library = "$cluster->{base}/late";
 like(edit("shared_preload_libraries=$library"), qr/^0 .*late" is not installed on this node/s, 'a missing library is accepted with a warning');
 reports($one, 'setting_invalid', qr/late" is not installed/, 'the verdict names it');
-like(ctl($one, 'restart', '--force', $cluster->{scope}, $one->{name}), qr/previous values of: shared_preload_libraries/, 'a restart reports the fallback');
+like($one->ctl('restart', '--force', $cluster->{scope}, $one->{name}), qr/previous values of: shared_preload_libraries/, 'a restart reports the fallback');
 reports($one, 'previous_settings', qr/shared_preload_libraries/, 'and so does the verdict');
 copy($one->sql(q{SELECT setting || '/auto_explain.so' FROM pg_config WHERE name = 'PKGLIBDIR'}), "$library.so") or die "could not copy: $!\n";
 chmod 0755, "$library.so";
 $cluster->is_soon(sub { $one->findings->{setting_invalid} // '' }, '', 'its installation is noticed');
-unlike(ctl($one, 'restart', '--force', $cluster->{scope}, $one->{name}), qr/previous values/, 'and the next restart loads it');
+unlike($one->ctl('restart', '--force', $cluster->{scope}, $one->{name}), qr/previous values/, 'and the next restart loads it');
 
 push @{ $one->{config}{postgresql}{pg_hba} }, 'host all all 10.0.0.0/8 turst';
-$one->write_config;
-$one->reload;
+$one->reconfigure;
 reports($one, 'setting_invalid', qr/pg_hba.conf was not reloaded/, 'an invalid pg_hba.conf is reported');
 pop @{ $one->{config}{postgresql}{pg_hba} };
-$one->write_config;
-$one->reload;
+$one->reconfigure;
 edit('shared_preload_libraries=null');
 $cluster->is_soon(sub { join '', map { $one->findings->{$_} // '' } qw(setting_invalid previous_settings) }, '', 'until it is corrected');
 
@@ -78,8 +75,8 @@ $two->sql(q{SELECT pg_create_logical_replication_slot('feed', 'pgoutput')});
 edit('wal_level=replica');
 reports($two, 'setting_invalid', qr/"feed" needs wal_level/, 'a value that excludes an existing slot is reported');
 like(edit('wal_level=logical', 'session_preload_libraries=auto_explan'), qr/every new session fails/, 'edit-config warns of a library for sessions');
-ok($cluster->wait_for('the reason', sub { ctl($one, 'list') =~ /auto_explan/ }, every_ms => 500), '... and the verdict names it');
+ok($cluster->wait_for('the reason', sub { $one->ctl('list') =~ /auto_explan/ }, every_ms => 500), '... and the verdict names it');
 unlike(edit('session_preload_libraries=auto_explain'), qr/not installed/, 'the right name gets no warning');
-ok($cluster->wait_for('no reason', sub { ctl($one, 'list') !~ /cannot start with/ }, every_ms => 500), '... and no reason');
+ok($cluster->wait_for('no reason', sub { $one->ctl('list') !~ /cannot start with/ }, every_ms => 500), '... and no reason');
 
 done_testing();

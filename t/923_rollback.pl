@@ -4,7 +4,7 @@
 use strict;
 use warnings;
 
-use Backups qw(archive_segment ctl small_wal wait_for_backups);
+use Backups qw(archive_segment small_wal wait_for_backups);
 use JSON::PP qw(decode_json);
 use PatroniCluster;
 use Test::More;
@@ -130,7 +130,7 @@ roll_back_briefly();
 boot($one, $two);
 deploy(continues('both boot from recent snapshots', 0));
 
-ctl($one, qw(edit-config --force --set synchronous_mode=true));
+$one->ctl(qw(edit-config --force --set synchronous_mode=true));
 my $standby = $cluster->wait_for('a synchronous standby', sub { (grep { $_->{name} eq (($cluster->key_json('sync') // {})->{sync_standby} // '') } $one, $two)[0] });
 
 $cluster->settle->sql('DELETE FROM t');
@@ -147,12 +147,12 @@ power_off();
 run('mv', $repository, "$repository.away");
 boot($one, $two);
 is($cluster->wait_for_leader->sql('SELECT count(*) FROM t'), 1, 'after a power failure, the cluster starts without its repository');
-$cluster->wait_for('the problem is known', sub { ctl($one, qw(backup list)) =~ /before the problem below/ }, every_ms => 1000);
-unlike(ctl($one, qw(backup list)), qr/Restorable/, '... whose backups are not called restorable');
+$cluster->wait_for('the problem is known', sub { $one->ctl(qw(backup list)) =~ /before the problem below/ }, every_ms => 1000);
+unlike($one->ctl(qw(backup list)), qr/Restorable/, '... whose backups are not called restorable');
 run('mv', "$repository.away", $repository);
 archive_segment($cluster->settle);
 
-like(ctl($one, qw(stop-cluster --force)), qr/^0 /, 'the cluster is stopped for snapshots');
+like($one->ctl(qw(stop-cluster --force)), qr/^0 /, 'the cluster is stopped for snapshots');
 $_->stop for $one, $two;
 power_off();
 copy_disks('', '.snapshot');
@@ -161,13 +161,13 @@ for my $is_rolled_back (0, 1)
 	roll_back() if $is_rolled_back;
 	boot($one, $two);
 	$cluster->wait_for("$_->{name} is back", sub { $cluster->key("members/$_->{name}") }) for $one, $two;
-	like(ctl($one, 'start-cluster'), qr/^0 /, 'start-cluster works');
+	like($one->ctl('start-cluster'), qr/^0 /, 'start-cluster works');
 	deploy($cluster->wait_for_leader) unless $is_rolled_back;
 }
 my $leader = continues('a stopped cluster', 1);
-my ($command) = ctl($leader, 'check') =~ /patroni_ctl (restore --latest --timeline \d+)/;
+my ($command) = $leader->ctl('check') =~ /patroni_ctl (restore --latest --timeline \d+)/;
 
-like(ctl($leader, split(' ', $command), '--force'), qr/^0 /, "the verdict's command works");
+like($leader->ctl(split(' ', $command), '--force'), qr/^0 /, "the verdict's command works");
 $leader = $cluster->wait_for_leader;
 is($leader->sql('SELECT count(*) FROM t'), 2, '... and brings the later commits back');
 $cluster->is_soon(sub { $leader->findings->{rolled_back} // '' }, '', '... which ends the note');

@@ -3,7 +3,6 @@
 use strict;
 use warnings;
 
-use Backups qw(ctl);
 use PatroniCluster;
 use Restores qw(backed_up_cluster);
 use Test::More;
@@ -18,7 +17,7 @@ $cluster->edit_config({ keep_logical_slots => JSON::PP::true, slots => { declare
 $cluster->settle;
 $primary->sql($create);
 $cluster->wait_for('the slots are listed', sub { keys %{ $cluster->key_json('status')->{user_slots} // {} } == 2 });
-like(ctl($primary, qw(restore --force --latest)), qr/^0 .*Replication slots will be lost/s, 'the restore announces the loss');
+like($primary->ctl(qw(restore --force --latest)), qr/^0 .*Replication slots will be lost/s, 'the restore announces the loss');
 $primary = $cluster->settle;
 like($primary->wait_for_finding('slot_lost'), qr/(?=.*"feed")(?=.*"declared").*did not survive a restore/, 'the verdict names both slots');
 $cluster->edit_config({ slots => undef });

@@ -10,7 +10,7 @@ my ($major) = qx(pg_config --version) =~ /(\d+)/;
 
 plan skip_all => 'a standby cannot decode before PostgreSQL 16' if $major < 16;
 
-my $cluster = PatroniCluster->new('users', members => 2, parameters => { wal_level => 'logical', hot_standby_feedback => 'on' },
+my $cluster = PatroniCluster->new('users', commands => { timeout => 300, input => "n\n" }, members => 2, parameters => { wal_level => 'logical', hot_standby_feedback => 'on' },
 	dcs => { LONG_LEASE, keep_logical_slots => JSON::PP::true }, config => sub { $_[1]{restapi}{allowlist} = ['127.0.0.0/8'] });
 
 $cluster->start;
@@ -18,7 +18,6 @@ my $primary = $cluster->settle;
 my ($standby) = $cluster->standbys;
 my $scope = $primary->{config}{scope};
 
-sub ctl { my (@words) = @_; return join ' ', PatroniCluster::run_command([ qw(patroni_ctl -c), $primary->{yaml}, @words ], timeout => 300, input => "n\n"); }
 sub on_standby { my (@arguments) = @_; return join ' ', $standby->try_sql(@arguments); }
 sub remembered { return PatroniCluster::slurp("$standby->{data_directory}.patroni-slots"); }
 sub lost { return join ' ', ($primary->findings->{slot_lost} // '') =~ /slot "(\w+)"/g; }
@@ -86,10 +85,10 @@ like(on_standby('SELECT pg_replication_slot_advance(name, NULL) FROM (VALUES (NU
 
 $standby->wait_for_sql(q{SELECT is_safe FROM patroni.slot WHERE name = 'feed'});
 $cluster->wait_for('the REST API knows that', sub { !$standby->rest('/patroni')->{json}{missing_slots} });
-like(ctl('failover', $scope, '--candidate', $standby->{name}), qr/^1 (?!.*would lose).*Aborting/s, 'a failover does not warn of a slot that is copied');
+like($primary->ctl('failover', $scope, '--candidate', $standby->{name}), qr/^1 (?!.*would lose).*Aborting/s, 'a failover does not warn of a slot that is copied');
 $primary->sql(q{SELECT pg_create_logical_replication_slot(name, 'pgoutput') FROM unnest('{own,second}'::name[]) AS name});
 $cluster->wait_for('the standby cannot copy them', sub { ($standby->rest('/patroni')->{json}{missing_slots} // 0) == 2 });
-like(ctl('failover', $scope, '--candidate', $standby->{name}), qr/^1 .*would lose replication slot "own".*2 slots in all.*Aborting/s, 'but names one that is not, before it asks');
+like($primary->ctl('failover', $scope, '--candidate', $standby->{name}), qr/^1 .*would lose replication slot "own".*2 slots in all.*Aborting/s, 'but names one that is not, before it asks');
 $primary->sql(q{SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_type = 'logical'});
 
 # --- the standby's own slots ---
@@ -101,7 +100,7 @@ $cluster->settle;
 $cluster->is_soon(sub { join ' ', sort split ' ', remembered() }, 'own second', 'a dropped slot is forgotten');
 unlike($standby->log_text, qr/has lost replication slot/, 'and neither that nor a restart is a loss');
 $cluster->wait_for('the standby shows its slots', sub { 2 == grep { $_->{kind} eq 'local' } @{ $standby->rest('/overview')->{json}{slots} // [] } });
-like(ctl(qw(reinit --force --wait), $scope, $standby->{name}), qr/^0 .*slot "own" exists only on member $standby->{name}/s, 'reinit names a slot that it loses');
+like($primary->ctl(qw(reinit --force --wait), $scope, $standby->{name}), qr/^0 .*slot "own" exists only on member $standby->{name}/s, 'reinit names a slot that it loses');
 like($primary->wait_for_finding('slot_lost'), qr/existed only on this member/, 'and so does the verdict');
 $cluster->edit_config({ ignore_slots => [ { name => 'own' } ] });
 $cluster->is_soon(\&lost, 'second', 'ignore_slots gives one up');
@@ -150,7 +149,7 @@ $primary->sql(q{INSERT INTO t VALUES ('early')});
 consume('second', 'unconfirmed');
 $primary->sql(q{SELECT pg_create_logical_replication_slot('complete', 'test_decoding')});
 consume('complete', 'last');
-like(ctl(qw(pause --wait), $scope), qr/^0 /, 'the cluster is paused');
+like($primary->ctl(qw(pause --wait), $scope), qr/^0 /, 'the cluster is paused');
 $primary->sql('CHECKPOINT');
 
 my $postmaster = $primary->postmaster_pid;

@@ -15,7 +15,6 @@ my $node = $cluster->leader;
 my $other = "$node->{directory}/small/other";
 my $write = 'INSERT INTO filler DEFAULT VALUES';
 
-sub error_of { my ($sql) = @_; return ($node->try_sql($sql))[2]; }
 sub spill_files { return scalar(() = glob "$node->{data_directory}/pg_replslot/feed/xid*"); }
 
 sub kb_of { my (@command) = @_; return (PatroniCluster::run_command([ @command, "$node->{directory}/small" ]))[1] =~ /(\d+)/ && $1; }
@@ -41,7 +40,7 @@ sub leave
 sub make_room
 {
 	unlink $other;
-	return $cluster->wait_for('writes are accepted', sub { error_of($write) eq '' }, every_ms => 200);
+	return $cluster->wait_for('writes are accepted', sub { $node->error_of($write) eq '' }, every_ms => 200);
 }
 
 # The changes of a prepared transaction stay spilled.
@@ -93,18 +92,18 @@ PatroniCluster::spew("$cluster->{base}/upload", pack 'N*', map { rand 2**32 } 1 
 for my $sql ("\\lo_import $cluster->{base}/upload", "SELECT lo_put(30, 0, $bytes)", "BEGIN; SELECT lo_from_bytea(0, $bytes); ROLLBACK",
 	"SELECT pg_logical_emit_message(false, 'outbox', repeat('x', 9000));" x 4)
 {
-	error_of($sql);
-	like(error_of($sql), qr/53100: cannot write/, 'rejected once it is known to write: ' . substr $sql, 0, 30);
+	$node->error_of($sql);
+	like($node->error_of($sql), qr/53100: cannot write/, 'rejected once it is known to write: ' . substr $sql, 0, 30);
 }
-is(error_of(q{SELECT set_config('a.b', 'c', false), count(*) FROM loaded WHERE ctid < '(9,0)';} x 3), '', 'a query that logs hint bits is accepted');
+is($node->error_of(q{SELECT set_config('a.b', 'c', false), count(*) FROM loaded WHERE ctid < '(9,0)';} x 3), '', 'a query that logs hint bits is accepted');
 is($node->sql(q{SELECT encode(lo_get(1) || loread(lo_open(2, 262144), 9), 'escape')}), 'keptkept', 'large objects can be read');
-is(error_of(join '', map { "CHECKPOINT; SELECT lo_unlink($_);" } 1 .. 8), '', '... and removed');
+is($node->error_of(join '', map { "CHECKPOINT; SELECT lo_unlink($_);" } 1 .. 8), '', '... and removed');
 ok($node->findings->{disk_full}, 'the volume was full all the time');
 
 SmallDisks::start_archive($cluster);
 $cluster->edit_config({ disk => undef });
 make_room();
-is(error_of("SELECT lo_put(30, 0, $bytes)"), '', 'with space, the function is accepted again');
+is($node->error_of("SELECT lo_put(30, 0, $bytes)"), '', 'with space, the function is accepted again');
 $cluster->is_soon(sub { $node->sql('SELECT count(*) FROM applied') }, 1, '... and the subscription continues, despite disable_on_error');
 
 # Like a background worker, this process is no ordinary backend.

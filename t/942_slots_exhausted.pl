@@ -8,7 +8,7 @@ use File::Path qw(remove_tree);
 use PatroniCluster;
 use Test::More;
 
-my $cluster = PatroniCluster->new('exhausted', members => 2,
+my $cluster = PatroniCluster->new('exhausted', commands => { timeout => 180 }, members => 2,
 	parameters => { max_replication_slots => 4, max_wal_senders => 3, wal_level => 'logical', autovacuum_freeze_max_age => 100_000 },
 	dcs => { LONG_LEASE, ignore_slots => [ map { { name => "s$_" } } 1 .. 3 ] });
 
@@ -16,18 +16,16 @@ $cluster->start;
 my $leader = $cluster->settle;
 my ($standby) = $cluster->standbys;
 
-sub ctl { my (@words) = @_; return join ' ', PatroniCluster::run_command([ qw(patroni_ctl -c), $leader->{yaml}, @words ], timeout => 180); }
-
 $leader->sql(q{SELECT pg_create_physical_replication_slot('s1')});
-unlike(ctl('check'), qr/too few|query failed/, 'two free slots and senders are enough');
+unlike($leader->ctl('check'), qr/too few|query failed/, 'two free slots and senders are enough');
 $leader->sql(q{SELECT pg_create_physical_replication_slot('s2')});
-like(ctl('check'), qr/max_replication_slots is 4, and members and consumers need 3/, 'check counts the slots in use');
+like($leader->ctl('check'), qr/max_replication_slots is 4, and members and consumers need 3/, 'check counts the slots in use');
 $leader->sql(q{SELECT pg_create_physical_replication_slot('s3')});
 like($leader->wait_for_finding('replication_exhausted'), qr/max_replication_slots/, 'the verdict reports that none is left');
 
 my $offset = $standby->log_size;
 
-like(ctl(qw(reinit --force --wait), $leader->{config}{scope}, $standby->{name}), qr/^0 /, 'reinit succeeds');
+like($leader->ctl(qw(reinit --force --wait), $leader->{config}{scope}, $standby->{name}), qr/^0 /, 'reinit succeeds');
 $standby->wait_for_log(qr/cloning without a temporary slot/, $offset);
 $cluster->settle;
 $standby->stop;
@@ -42,7 +40,7 @@ local $ENV{PGPASSWORD} = $leader->{passwords}{replication};
 $cluster->run_beside($_, [ qw(pg_receivewal -U replicator -h), $leader->{host}, '-p', $leader->{port}, '-D', PatroniCluster::make_directory("$cluster->{base}/$_") ])
   for qw(one two);
 like($leader->wait_for_finding('replication_exhausted'), qr/max_wal_senders/, 'senders are reported likewise');
-like(ctl('check'), qr/max_wal_senders is 3, and members and consumers need 3/, '... also by check');
+like($leader->ctl('check'), qr/max_wal_senders is 3, and members and consumers need 3/, '... also by check');
 $cluster->stop_beside($_) for qw(one two);
 
 # --- slots that are in use ---
@@ -88,7 +86,7 @@ $leader->sql(q{SELECT pg_drop_replication_slot('s2')});
 
 keep_session('temporary', q{SELECT pg_create_logical_replication_slot('t' || i, 'test_decoding', true) FROM generate_series(1, 3) AS i});
 like($leader->wait_for_finding('replication_exhausted'), qr/max_replication_slots/, 'temporary slots count as used');
-like(ctl('check'), qr/max_replication_slots is 4, and members and consumers need 4/, '... also for check');
+like($leader->ctl('check'), qr/max_replication_slots is 4, and members and consumers need 4/, '... also for check');
 $leader->sql('DO $$ BEGIN FOR i IN 0 .. 100000 LOOP PERFORM pg_current_xact_id(); ROLLBACK; END LOOP; END $$');
 like($leader->wait_for_finding('slot_forgotten'), qr/"t\d", which is in use .* \d+ transactions/, 'and are reported if they hold back vacuum');
 end_session('temporary');

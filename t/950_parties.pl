@@ -3,7 +3,6 @@
 use strict;
 use warnings;
 
-use Backups qw(ctl);
 use PatroniCluster;
 use Restores qw(backed_up_cluster);
 use Test::More;
@@ -15,7 +14,7 @@ my ($node) = $cluster->nodes;
 
 sub shop { my ($sql) = @_; return $node->sql($sql, database => 'shop'); }
 sub attempt { my ($sql, $database) = @_; return join ' ', $node->try_sql($sql, database => $database // 'shop'); }
-sub restore { my (@words) = @_; return ctl($node, qw(copy restore -d shop), @words); }
+sub restore { my (@words) = @_; return $node->ctl(qw(copy restore -d shop), @words); }
 
 # --- the owner of a table ---
 
@@ -65,7 +64,7 @@ CREATE PROCEDURE odd.undo() LANGUAGE plpgsql AS 'BEGIN ROLLBACK; END';
 RESET SESSION AUTHORIZATION; CREATE TABLE odd.of_superuser AS SELECT 1::odd.noisy;
 END
 like(attempt('INSERT INTO app.t VALUES (3)'), qr/runs as postgres/, "in a superuser's own session, the owner's code runs as the superuser");
-like(ctl($node, qw(copy create --latest)), qr/^0 /, 'there is a copy');
+like($node->ctl(qw(copy create --latest)), qr/^0 /, 'there is a copy');
 
 for ([ 'TRUNCATE app.t, app.parts', qw(-t app.t -t parts --data-only) ], [ 'DROP TABLE app.t, app.parts', qw(-t app.t -t parts) ],
 	[ '', qw(-t app.t --as old) ], [ '', qw(--schema app --as past) ], [ '', qw(--as shop2) ],
@@ -80,23 +79,23 @@ is(shop('SET SESSION AUTHORIZATION owner; SELECT count(*), min(who) FROM app.t')
 like(restore(qw(--schema closed)), qr/^0 .*no difference/s, 'an owner needs no privilege on its table, and a superuser keeps its volatile constraints');
 
 $node->sql('DROP VIEW odd.v; DROP TABLE odd.t');
-like(ctl($node, qw(copy restore -d postgres -t odd.v)), qr/^1 .*would call pg_notify.*--trust-owners/s, 'a constraint cannot call a volatile function as a superuser');
-like(ctl($node, qw(copy restore -d postgres -t odd.t)), qr/^1 .*restrict_user_code/s, 'a function cannot lift the restriction');
-like(ctl($node, qw(copy restore -d postgres -t odd.v -t odd.t --trust-owners)), qr/^0 /, '--trust-owners lifts it');
+like($node->ctl(qw(copy restore -d postgres -t odd.v)), qr/^1 .*would call pg_notify.*--trust-owners/s, 'a constraint cannot call a volatile function as a superuser');
+like($node->ctl(qw(copy restore -d postgres -t odd.t)), qr/^1 .*restrict_user_code/s, 'a function cannot lift the restriction');
+like($node->ctl(qw(copy restore -d postgres -t odd.v -t odd.t --trust-owners)), qr/^0 /, '--trust-owners lifts it');
 is($node->sql('SELECT who FROM odd.t'), 'postgres', '... so that the code runs as a superuser');
-like(ctl($node, qw(copy restore -d postgres --data-only --force -t odd.of_superuser)), qr/^1 .*would call pg_notify/s, "the domain is also refused in a superuser's table");
+like($node->ctl(qw(copy restore -d postgres --data-only --force -t odd.of_superuser)), qr/^1 .*would call pg_notify/s, "the domain is also refused in a superuser's table");
 
 # Since PostgreSQL 18, a deferred check runs as the role that has queued it.  It then passes the domain, and finds the duplicate.
 $node->sql(q{SET SESSION AUTHORIZATION owner; ALTER DOMAIN odd.noisy ADD CONSTRAINT only_owner CHECK (current_user = 'owner') NOT VALID});
-like(ctl($node, qw(copy restore -d postgres --data-only --force -t odd.deferred)),
+like($node->ctl(qw(copy restore -d postgres --data-only --force -t odd.deferred)),
 	$node->sql('SHOW server_version_num') >= 180_000 ? qr/^1 .*violates exclusion constraint/s : qr/^1 .*would call pg_notify/s,
 	'a deferred constraint does not evaluate it as a superuser');
 $node->sql(q{SET ROLE owner; DROP TABLE odd.swapped; CREATE VIEW odd.swapped AS SELECT nextval('odd.reads')});
-like(ctl($node, qw(copy restore -d postgres --data-only -t odd.swapped)), qr/^1 .*view "swapped"/s, 'a view in place of a table is refused');
+like($node->ctl(qw(copy restore -d postgres --data-only -t odd.swapped)), qr/^1 .*view "swapped"/s, 'a view in place of a table is refused');
 is($node->sql('SELECT is_called FROM odd.reads'), 'f', '... without reading it');
 like(attempt('SET patroni_session.restrict_user_code = on; CALL odd.undo()', 'postgres'), qr/invalid transaction termination/,
 	'a procedure cannot become the superuser by a rollback');
-ctl($node, qw(copy remove));
+$node->ctl(qw(copy remove));
 
 $node->sql(q{ALTER ROLE nobody LOGIN; GRANT USAGE ON SCHEMA odd TO nobody});
 is($node->sql('SET patroni_session.restrict_user_code = on; CREATE FUNCTION odd.who() RETURNS text RETURN current_user;'
@@ -115,15 +114,15 @@ ALTER DATABASE shop SET search_path = public, pg_catalog;
 END
 like(attempt("CREATE EXTENSION patroni_bgw $_"), qr/schema patroni belongs to role "owner"/, "CREATE EXTENSION $_ refuses the schema of another role")
   for '', q{VERSION '1.0'};
-like(ctl($node, $_, qw(-d shop)), qr/^1 .*schema patroni belongs to role "owner"/s, "... and patroni_ctl $_ does not read it") for qw(events explain);
+like($node->ctl($_, qw(-d shop)), qr/^1 .*schema patroni belongs to role "owner"/s, "... and patroni_ctl $_ does not read it") for qw(events explain);
 my $refusal = attempt('ALTER SCHEMA patroni OWNER TO postgres; CREATE EXTENSION patroni_bgw');
 like($refusal, qr/operator patroni.\/.* belongs to role "owner"/, 'a new owner for the schema is not enough');
 like(attempt(($refusal =~ /HINT: +Run: (.*)\./)[0] . '; TABLE patroni.event'), qr/^0 /, 'the hint works');
-like(ctl($node, qw(events -d shop)), qr/^0 /, "patroni_ctl ignores the database's search_path");
+like($node->ctl(qw(events -d shop)), qr/^0 /, "patroni_ctl ignores the database's search_path");
 like(attempt('DROP SCHEMA patroni CASCADE; CREATE SCHEMA patroni; CREATE EXTENSION patroni_bgw'), qr/^0 /, "a superuser's schema is accepted, as in a dump");
-unlike(ctl($node, qw(check -f json)), qr/extension_untrusted/, 'check accepts the schema of a new cluster');
+unlike($node->ctl(qw(check -f json)), qr/extension_untrusted/, 'check accepts the schema of a new cluster');
 $node->sql('ALTER SCHEMA patroni OWNER TO owner');
-like(ctl($node, qw(check -f json)), qr/extension_untrusted/, '... and reports one that an earlier version has accepted');
+like($node->ctl(qw(check -f json)), qr/extension_untrusted/, '... and reports one that an earlier version has accepted');
 $node->sql('ALTER SCHEMA patroni OWNER TO postgres');
 
 # --- other roles ---

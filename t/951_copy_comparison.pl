@@ -3,7 +3,6 @@
 use strict;
 use warnings;
 
-use Backups qw(ctl);
 use CopyAdvice qw(differences dump_of follow_advice);
 use JSON::PP qw(decode_json);
 use PatroniCluster;
@@ -16,7 +15,7 @@ my $cluster = backed_up_cluster('comparison', members => 1);
 my ($node) = $cluster->nodes;
 
 sub shop { my ($sql) = @_; return $node->sql($sql, database => 'shop'); }
-sub restore { my (@words) = @_; return ctl($node, qw(copy restore -d shop), @words); }
+sub restore { my (@words) = @_; return $node->ctl(qw(copy restore -d shop), @words); }
 
 $node->sql(q{CREATE ROLE app; CREATE ROLE other; CREATE DATABASE shop STRATEGY file_copy TEMPLATE template0 ENCODING latin1 LOCALE 'C'});
 local $ENV{PGCLIENTENCODING} = 'UTF8';
@@ -48,7 +47,7 @@ CREATE SCHEMA g; GRANT USAGE ON SCHEMA g TO app; CREATE TABLE g.allowed (); GRAN
 CREATE FUNCTION g.ok() RETURNS bool SET search_path = g LANGUAGE sql AS 'SELECT count(*) = 0 FROM allowed';
 CREATE TABLE g.t (id int CHECK (g.ok())); INSERT INTO g.t VALUES (1); ALTER TABLE g.t OWNER TO app; CREATE VIEW g.v AS TABLE g.t;
 END
-like(ctl($node, qw(copy create --latest)), qr/^0 /, 'there is a copy');
+like($node->ctl(qw(copy create --latest)), qr/^0 /, 'there is a copy');
 my $before = dump_of($node, 'shop');
 my $since = time_on($node);
 
@@ -94,9 +93,9 @@ like(restore(qw(--large-objects)), qr/^0 .*Success: 1 large object .*found no di
 like(restore(@$_), qr/^0 .*found no difference/s, "the comparison follows a new name: @$_") for [qw(--schema public --as past)], [qw(--as shop2)];
 
 $node->sql('DROP TABLE g.t, g.allowed CASCADE');
-like(ctl($node, qw(copy restore -d postgres -t g.t -t g.allowed)), qr/^1 .*permission denied for table allowed.*add --trust-owners/s,
+like($node->ctl(qw(copy restore -d postgres -t g.t -t g.allowed)), qr/^1 .*permission denied for table allowed.*add --trust-owners/s,
 	'a function that needs a grant gets a hint');
-like(ctl($node, qw(copy restore -d postgres -t g.t -t g.allowed --trust-owners)), qr/^0 .*--trust-owners --table g.v/s,
+like($node->ctl(qw(copy restore -d postgres -t g.t -t g.allowed --trust-owners)), qr/^0 .*--trust-owners --table g.v/s,
 	'... which works, and is repeated in the advice');
 
 shop(<<'END');
@@ -155,8 +154,8 @@ like(restore(qw(-t orders_pkey)), qr/^1 .*ALTER TABLE public.orders ADD CONSTRAI
 utf8::encode(my $names = $drops[-1]{Tables});
 like(restore(map { ('-t', $_) } split /, /, $names, 2), qr/^0 .*found no difference/s, '--table takes the names as they are printed');
 like(restore(qw(--schema "Sales" -t "Order" --as "Sales"."Old")), qr/^0 .*"Sales"."Old": 0 rows/s, '... and the other options take quotes too');
-like(ctl($node, qw(copy drops -f tsv --since 1h)), qr/^0 Time\tDatabase\tChange\tTables\tLSN\n.*Order/s, '--since takes an interval, and TSV keeps its columns');
-like(ctl($node, qw(copy drops --since yesterday)), qr/^0 .*s.payment, +\|.*\n.*\| s.unused /s, '... and "yesterday"; long lists are wrapped');
-like(ctl($node, qw(copy drops --since 2999-01-01)), qr/^2 .*in the future/s, '... but no future time');
-ctl($node, qw(copy remove));
+like($node->ctl(qw(copy drops -f tsv --since 1h)), qr/^0 Time\tDatabase\tChange\tTables\tLSN\n.*Order/s, '--since takes an interval, and TSV keeps its columns');
+like($node->ctl(qw(copy drops --since yesterday)), qr/^0 .*s.payment, +\|.*\n.*\| s.unused /s, '... and "yesterday"; long lists are wrapped');
+like($node->ctl(qw(copy drops --since 2999-01-01)), qr/^2 .*in the future/s, '... but no future time');
+$node->ctl(qw(copy remove));
 done_testing();

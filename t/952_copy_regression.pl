@@ -6,7 +6,6 @@
 use strict;
 use warnings;
 
-use Backups qw(ctl);
 use CopyAdvice qw(differences dump_of);
 use List::Util qw(all any uniq);
 use PatroniCluster;
@@ -29,7 +28,7 @@ my $cluster = backed_up_cluster('regression', members => 1, dcs => { LONG_LEASE 
 my ($node) = $cluster->nodes;
 my $is_users = q{relnamespace::regnamespace::text !~ '^(pg_|information_schema)'};
 
-sub sql { my ($sql) = @_; return $node->sql("SET search_path = ''; SET client_min_messages = error; $sql", database => 'regression', timeout => 600); }
+sub in_regression { my ($sql) = @_; return $node->sql("SET search_path = ''; SET client_min_messages = error; $sql", database => 'regression', timeout => 600); }
 
 # { "TYPE|NAME|SCHEMA" => SQL }.
 sub definitions
@@ -48,13 +47,13 @@ sub contents
 {
 	my ($oid) = @_;
 
-	return { map { split /\t/ } split /\n/, sql(<<"END") };
+	return { map { split /\t/ } split /\n/, in_regression(<<"END") };
 SELECT format('SELECT concat(%L, count(*), '':'', sum(hashtext(ROW(t.*)::text))) FROM ONLY %s t', oid::regclass || E'\\t', oid::regclass)
   FROM pg_class WHERE relkind = 'r' AND relpersistence = 'p' AND oid > $oid AND $is_users \\gexec
 END
 }
 
-sub catalog_state { return sql(join '', map { "SELECT sum(hashtext(t::text)) FROM $_ t;" } qw(pg_depend pg_class pg_namespace)); }
+sub catalog_state { return in_regression(join '', map { "SELECT sum(hashtext(t::text)) FROM $_ t;" } qw(pg_depend pg_class pg_namespace)); }
 
 # Does a line of the output name this entry of the dump, or a missing relation of which it is a part?
 sub is_named
@@ -70,13 +69,13 @@ sub is_named
 }
 
 PostgresSuites::run($node, 'core');
-like(ctl($node, qw(backup now)), qr/^0 /, 'the regression database has a backup');
-like(ctl($node, qw(copy create --latest --database regression)), qr/^0 /, '... and a copy');
+like($node->ctl(qw(backup now)), qr/^0 /, 'the regression database has a backup');
+like($node->ctl(qw(copy create --latest --database regression)), qr/^0 /, '... and a copy');
 $node->sql('CREATE DATABASE pristine TEMPLATE regression STRATEGY file_copy');
 
-my @tables = split /\n/, sql("SELECT oid::regclass FROM pg_class WHERE relkind IN ('r', 'p') AND $is_users ORDER BY md5('$seed' || oid::regclass) LIMIT $count");
-my @schemas = split /\n/, sql(q{SELECT oid::regnamespace FROM pg_namespace WHERE nspname !~ '^(pg_|information_schema)' ORDER BY nspname});
-my $last_oid = sql('SELECT max(oid) FROM pg_class');
+my @tables = split /\n/, in_regression("SELECT oid::regclass FROM pg_class WHERE relkind IN ('r', 'p') AND $is_users ORDER BY md5('$seed' || oid::regclass) LIMIT $count");
+my @schemas = split /\n/, in_regression(q{SELECT oid::regnamespace FROM pg_namespace WHERE nspname !~ '^(pg_|information_schema)' ORDER BY nspname});
+my $last_oid = in_regression('SELECT max(oid) FROM pg_class');
 my ($definitions, $contents) = (definitions(), contents(0));
 my %outcomes = (equal => 0, named => 0, refused => 0);
 
@@ -84,9 +83,9 @@ sub trial
 {
 	my ($kind, $name) = @_;
 
-	sql("DROP $kind $name CASCADE");
+	in_regression("DROP $kind $name CASCADE");
 	my $state = catalog_state();
-	my $output = ctl($node, qw(copy restore), "--$kind", $name);
+	my $output = $node->ctl(qw(copy restore), "--$kind", $name);
 	my @lines = differences($output);
 
 	if ($output !~ /^0 /)
@@ -110,7 +109,7 @@ sub trial
 }
 
 $node->sql('DROP DATABASE regression (FORCE)');
-like(ctl($node, qw(copy restore -d regression)), qr/^0 .*Success/s, 'the whole database is restored without --trust-owners');
+like($node->ctl(qw(copy restore -d regression)), qr/^0 .*Success/s, 'the whole database is restored without --trust-owners');
 is_deeply({ map { s/:.*//r } %{ contents(0) } }, { map { s/:.*//r } %$contents }, '... with the same number of rows in each table');
 $node->sql('DROP DATABASE regression (FORCE); CREATE DATABASE regression TEMPLATE pristine STRATEGY file_copy');
 
@@ -121,8 +120,8 @@ for my $target ((map { [ table => $_ ] } @tables), map { [ schema => $_ ] } @sch
 
 	$outcomes{$outcome}++;
 	$node->sql('DROP DATABASE regression (FORCE); CREATE DATABASE regression TEMPLATE pristine STRATEGY file_copy') if $outcome ne 'equal';
-	$last_oid = sql('SELECT max(oid) FROM pg_class');
+	$last_oid = in_regression('SELECT max(oid) FROM pg_class');
 }
 cmp_ok($outcomes{refused}, '<=', $count / 10, 'few are refused: ' . join ', ', map { "$outcomes{$_} $_" } sort keys %outcomes);
-ctl($node, qw(copy remove));
+$node->ctl(qw(copy remove));
 done_testing();

@@ -4,7 +4,7 @@
 use strict;
 use warnings;
 
-use Backups qw(ctl small_wal wait_for_backups);
+use Backups qw(small_wal wait_for_backups);
 use PatroniCluster;
 use Test::More;
 
@@ -29,10 +29,10 @@ $cluster->start;
 wait_for_backups($cluster, $n_backups);
 for my $parallel (qw(false true))
 {
-	like(ctl($node, qw(edit-config --force --set), "backup.parallel=$parallel"), qr/^0 /, "backup.parallel is $parallel");
+	like($node->ctl(qw(edit-config --force --set), "backup.parallel=$parallel"), qr/^0 /, "backup.parallel is $parallel");
 	PatroniCluster::spew($endless, '');
 	truncate($endless, 2**40) or die "could not extend $endless: $!\n";
-	like(ctl($node, qw(backup now --full --no-wait)), qr/^0 /, 'a backup is requested');
+	like($node->ctl(qw(backup now --full --no-wait)), qr/^0 /, 'a backup is requested');
 	$cluster->wait_for('a worker reads the sparse file', sub { scalar readers() });
 	$node->kill9_part('supervisor');
 	$cluster->is_soon(sub { join ' ', readers() }, '', 'the worker ends with the supervisor');

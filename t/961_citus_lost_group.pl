@@ -5,7 +5,7 @@
 use strict;
 use warnings;
 
-use Backups qw(ctl small_wal wait_for_backups);
+use Backups qw(small_wal wait_for_backups);
 use CitusCluster;
 use PatroniCluster;
 use Test::More;
@@ -21,25 +21,24 @@ my $citus = CitusCluster->new('lost', groups => 2, members => 1, dcs => { ttl =>
 });
 my ($coordinator, $worker) = $citus->nodes;
 my @in = (database => CitusCluster::DATABASE);
+my @slowly = (every_ms => 1000, timeout => 240);
 my $n_losses = 0;
 
-sub sql { my ($sql) = @_; return $citus->coordinator_sql($sql); }
-sub soon { my ($what, $condition) = @_; return ok($citus->wait_for($what, $condition, every_ms => 1000, timeout => 240), $what); }
-sub verdict { my ($node) = @_; return ctl($node, qw(list --group), $node->{group}); }
+sub verdict { my ($node) = @_; return $node->ctl(qw(list --group), $node->{group}); }
 
 sub is_down
 {
 	my ($node, $why) = @_;
 
-	return soon("group $node->{group} reports: $why", sub { verdict($node) =~ /Health: down.*is unusable.*\Q$why/s });
+	return $citus->soon("group $node->{group} reports: $why", sub { verdict($node) =~ /Health: down.*is unusable.*\Q$why/s }, @slowly);
 }
 
 sub is_whole
 {
 	my ($when) = @_;
 
-	soon("all rows can be read $when", sub { ($coordinator->try_sql('SELECT count(*) FROM account', @in))[1] eq '20' });
-	return soon('... and the reason is gone', sub { verdict($coordinator) =~ /Health: (?:healthy|degraded)/ });
+	$citus->soon("all rows can be read $when", sub { ($coordinator->try_sql('SELECT count(*) FROM account', @in))[1] eq '20' }, @slowly);
+	return $citus->soon('... and the reason is gone', sub { verdict($coordinator) =~ /Health: (?:healthy|degraded)/ }, @slowly);
 }
 
 # Take away the node's keys and files, and return where the files are.  They are replaced by those in $returned.
@@ -58,9 +57,9 @@ sub lose
 $citus->start;
 $citus->wait_for_metadata;
 wait_for_backups($_, 1) for $citus->groups;
-sql(q{CREATE TABLE account (id int); SELECT create_distributed_table('account', 'id', shard_count => 2); INSERT INTO account SELECT generate_series(1, 20)});
-sql(q{SELECT citus_create_restore_point('whole')});
-like(ctl($coordinator, qw(backup now)), qr/^0 /, 'the restore point is archived');
+$citus->coordinator_sql(q{CREATE TABLE account (id int); SELECT create_distributed_table('account', 'id', shard_count => 2); INSERT INTO account SELECT generate_series(1, 20)});
+$citus->coordinator_sql(q{SELECT citus_create_restore_point('whole')});
+like($coordinator->ctl(qw(backup now)), qr/^0 /, 'the restore point is archived');
 
 my $files = lose($coordinator);
 is_down($worker, 'not in the DCS');
@@ -75,25 +74,25 @@ lose($worker);
 is_down($coordinator, 'not in the DCS');
 $worker->start;
 is_down($_, 'a new server') for $coordinator, $worker;
-soon('the empty server at the same address loses the row', sub { sql('SELECT nodename FROM pg_dist_node WHERE groupid = 1') =~ /invalid$/ });
-unlike(ctl($coordinator, 'list'), qr/Health: (?!down)/, 'a list of all groups has the same verdicts');
-like(ctl($worker, qw(backup points -f tsv)), qr/^0 .*^patroni_\S+\t.*\t0,1\b/ms, 'the restore points are still listed');
-like(ctl($coordinator, qw(restore --force --name whole)), qr/^0 .*Success/s, 'the cluster is restored');
+$citus->soon('the empty server at the same address loses the row', sub { $citus->coordinator_sql('SELECT nodename FROM pg_dist_node WHERE groupid = 1') =~ /invalid$/ }, @slowly);
+unlike($coordinator->ctl('list'), qr/Health: (?!down)/, 'a list of all groups has the same verdicts');
+like($worker->ctl(qw(backup points -f tsv)), qr/^0 .*^patroni_\S+\t.*\t0,1\b/ms, 'the restore points are still listed');
+like($coordinator->ctl(qw(restore --force --name whole)), qr/^0 .*Success/s, 'the cluster is restored');
 is_whole('after the restore');
 
 # the worker creates the database again, and its system identifier is unchanged
 $worker->sql('DROP DATABASE ' . CitusCluster::DATABASE . ' WITH (FORCE)');
 is_down($coordinator, 'a new server');
-sql('DELETE FROM pg_dist_placement WHERE groupid = 1');
+$citus->coordinator_sql('DELETE FROM pg_dist_placement WHERE groupid = 1');
 $citus->wait_for_metadata;
-soon('the empty server is accepted once its shards are given up', sub { sql('SELECT bool_and(metadatasynced) FROM pg_dist_node') eq 't' });
-sql('DROP TABLE account');
-is(sql('SELECT start_metadata_sync_to_all_nodes()'), 't', 'it receives the metadata');
-sql(q{CREATE TABLE account (id int); SELECT create_distributed_table('account', 'id', shard_count => 2); INSERT INTO account SELECT generate_series(1, 20)});
+$citus->soon('the empty server is accepted once its shards are given up', sub { $citus->coordinator_sql('SELECT bool_and(metadatasynced) FROM pg_dist_node') eq 't' }, @slowly);
+$citus->coordinator_sql('DROP TABLE account');
+is($citus->coordinator_sql('SELECT start_metadata_sync_to_all_nodes()'), 't', 'it receives the metadata');
+$citus->coordinator_sql(q{CREATE TABLE account (id int); SELECT create_distributed_table('account', 'id', shard_count => 2); INSERT INTO account SELECT generate_series(1, 20)});
 is_whole('from a new table');
 
 # the same server, started without patroni_bgw; without metadata, only a shard identifies it
-sql(q{SELECT stop_metadata_sync_to_node(nodename, nodeport) FROM pg_dist_node WHERE groupid = 1});
+$citus->coordinator_sql(q{SELECT stop_metadata_sync_to_node(nodename, nodeport) FROM pg_dist_node WHERE groupid = 1});
 $worker->sql('SET citus.enable_ddl_propagation = off; ALTER DATABASE ' . CitusCluster::DATABASE . ' SET search_path = pg_catalog', @in);
 my $plain = lose($worker) . '/' . ($worker->{data_directory} =~ s{.*/}{}r);
 is_down($coordinator, 'not in the DCS');

@@ -4,7 +4,7 @@
 use strict;
 use warnings;
 
-use Backups qw(archive_segment ctl small_wal);
+use Backups qw(archive_segment small_wal);
 use PatroniCluster;
 use Test::More;
 use Text::ParseWords qw(shellwords);
@@ -73,17 +73,17 @@ $cluster->is_soon(sub {
 # --- backups ---
 
 my @enable = (qw(backup enable --force --repository), PatroniCluster::make_directory("$cluster->{base}/repository"));
-my $said = ctl($one, @enable);
+my $said = $one->ctl(@enable);
 
 is(found('own_backups', 'status'), 'note', 'check mentions the built-in backups');
 like($said, qr/^1 (?=.*  archive_command: )(?=.*  archive_timeout: )(?=.*  restore_command: ).*--replace-settings/s, '--force names the old settings, and keeps them');
 unlike($said, qr/s3cret/, 'their values are not shown');
-$before = ctl($one, 'show-config');
+$before = $one->ctl('show-config');
 $two->sql($_) for q{ALTER SYSTEM SET archive_command = 'true'}, 'ALTER SYSTEM SET archive_timeout = 0', 'SELECT pg_reload_conf()';
-like(ctl($one, @enable, '--replace-settings'), qr/^1 .*"node2" sets archive_command in postgresql.auto.conf/s, "a member's own command cannot be replaced");
-is(ctl($one, 'show-config'), $before, 'so the former archiving continues');
+like($one->ctl(@enable, '--replace-settings'), qr/^1 .*"node2" sets archive_command in postgresql.auto.conf/s, "a member's own command cannot be replaced");
+is($one->ctl('show-config'), $before, 'so the former archiving continues');
 $two->sql($_) for 'ALTER SYSTEM RESET archive_command', 'SELECT pg_reload_conf()';
-like(ctl($one, @enable, '--replace-settings'), qr/^0 .*Success: backup.*"node2" sets archive_timeout/s, 'the dynamic settings are replaced, and the remaining one is named');
+like($one->ctl(@enable, '--replace-settings'), qr/^0 .*Success: backup.*"node2" sets archive_timeout/s, 'the dynamic settings are replaced, and the remaining one is named');
 my $segment = archive_segment($one);
 ok(scalar(() = glob "$enable[-1]/archive/*/*/*/$segment*"), 'WAL reaches the repository');
 is($one->sql('SHOW archive_timeout'), '1min', 'every minute');

@@ -17,8 +17,6 @@ plan skip_all => 'HAProxy or PgBouncer is not installed' unless Proxies::are_ins
 my $proxy = $cluster->client;
 my %add = (haproxy => 'patroni_ctl proxy add haproxy 10.0.0.50', pgbouncer => 'patroni_ctl proxy add pgbouncer 10.0.0.50 --databases postgres --roles shop');
 
-sub run_on { my (@arguments) = @_; return join ' ', $cluster->try_on(@arguments); }
-sub soon { my (@arguments) = @_; return ok($cluster->soon(@arguments), $arguments[0]); }
 sub query { my ($conninfo, $sql) = @_; return qq{psql -XAt 'user=shop password=secret dbname=postgres $conninfo' -c '$sql'}; }
 
 # Add a proxy, and try the connection string that is printed.  Returns the messages and the script.
@@ -30,9 +28,9 @@ sub add
 	my $primary = $cluster->primary;
 
 	$cluster->on($proxy, 'sh', input => $script);
-	soon("$type leads to the primary with $conninfo", qr/\A0 10.0.0.$primary\|$has_tls/, $proxy,
+	$cluster->soon("$type leads to the primary with $conninfo", qr/\A0 10.0.0.$primary\|$has_tls/, $proxy,
 		'PGSSLROOTCERT=/etc/own/ca.crt ' . query($conninfo, 'SELECT inet_server_addr(), ssl FROM pg_stat_ssl WHERE pid = pg_backend_pid()'));
-	soon('the next port leads to the standby', qr/\A0 t/, $proxy, query($conninfo =~ s/port=5000/port=5001/r, 'SELECT pg_is_in_recovery()')) if $type eq 'haproxy';
+	$cluster->soon('the next port leads to the standby', qr/\A0 t/, $proxy, query($conninfo =~ s/port=5000/port=5001/r, 'SELECT pg_is_in_recovery()')) if $type eq 'haproxy';
 	return ($messages, $script);
 }
 
@@ -51,21 +49,21 @@ like($messages, qr/Not protected: .* not encrypted.*\nNot protected: the health 
 unlike($messages, qr/renew-certificate/, 'and advises no command that needs the CA');
 ($messages) = add('pgbouncer', '', 'f');
 like($messages, qr/between PgBouncer and PostgreSQL is not encrypted/, 'also for PgBouncer');
-soon('the members control both proxies', qr/\A0 .*problems: 0/s, 1, 'patroni_ctl check');
+$cluster->soon('the members control both proxies', qr/\A0 .*problems: 0/s, 1, 'patroni_ctl check');
 
 my $api = 'echo show info | openssl s_client -quiet -connect 10.0.0.50:9999';
 
-like(run_on($proxy, $api), qr/\A(?!.*Uptime).*alert certificate required/s, 'the control port requires a certificate');
-like(run_on($proxy, "$api -cert /etc/haproxy/patroni-proxy.pem"), qr/\A(?!.*Uptime).*alert/s, "and does not accept the proxy's own");
+like($cluster->run_on($proxy, $api), qr/\A(?!.*Uptime).*alert certificate required/s, 'the control port requires a certificate');
+like($cluster->run_on($proxy, "$api -cert /etc/haproxy/patroni-proxy.pem"), qr/\A(?!.*Uptime).*alert/s, "and does not accept the proxy's own");
 is(join(',', $cluster->on(1, 'patroni_ctl show-config') =~ /password: \W?(\w+)/g), 'sealed,sealed', 'the DCS has the passwords only encrypted');
 $cluster->on(1, 'patroni_ctl rotate-password key --force');
 $cluster->on(2, "$add{haproxy} > /dev/null");
-like(run_on(1, 'patroni_ctl check'), qr/does not use the configuration of the last/, 'check reports a script that has not run');
+like($cluster->run_on(1, 'patroni_ctl check'), qr/does not use the configuration of the last/, 'check reports a script that has not run');
 
 my ($standby) = $cluster->standbys_of([ 1, 2 ]);
 
 $cluster->switchover;
-soon('a new primary still announces itself', qr/told HAProxy .* is the primary/, $standby, 'journalctl -o cat');
+$cluster->soon('a new primary still announces itself', qr/told HAProxy .* is the primary/, $standby, 'journalctl -o cat');
 
 # --- the user's certificates, which have an IP address but no name ---
 
@@ -94,25 +92,25 @@ for my $host (1, 2)
 $cluster->on(1, 'patroni_ctl edit-config --force -p ssl=on -p ssl_cert_file=/etc/own/server.pem -p ssl_key_file=/etc/own/server.pem');
 $cluster->on($_, 'systemctl reload patroni_supervisor@main') for 1, 2;
 $cluster->wait_for_sql($_, q{SELECT current_setting('ssl')::bool}) for 1, 2;
-soon('check reports that the health checks are outdated', qr/(?:changed between HTTP and HTTPS.*){2}/s, 1, 'patroni_ctl check');
-like(run_on(1, $add{haproxy}), qr/\A1 (?!.*set -eu).*requires a client certificate.*--certificate/s, 'HAProxy is refused without the certificate that the REST API requires');
-like(run_on(1, "$add{haproxy} --certificate 'a b'"), qr/\A1 (?!.*set -eu).*absolute path/s, 'and with an unusable path');
+$cluster->soon('check reports that the health checks are outdated', qr/(?:changed between HTTP and HTTPS.*){2}/s, 1, 'patroni_ctl check');
+like($cluster->run_on(1, $add{haproxy}), qr/\A1 (?!.*set -eu).*requires a client certificate.*--certificate/s, 'HAProxy is refused without the certificate that the REST API requires');
+like($cluster->run_on(1, "$add{haproxy} --certificate 'a b'"), qr/\A1 (?!.*set -eu).*absolute path/s, 'and with an unusable path');
 ($messages, $script) = add('haproxy', '--certificate /etc/own/50.pem', 't');
 like($messages, qr/\A(?!.*health checks).*sslmode=verify-ca/s, 'with it, clients and health checks verify the members');
 is(scalar(() = $script =~ /BEGIN PRIVATE KEY/g), 1, "a key in the CA's file is not copied");
-like(run_on($proxy, 'sh', input => $cluster->on(1, "$add{pgbouncer} --certificate /etc/own/50.pem")), qr/\A1 .*postgres cannot read a private key/,
+like($cluster->run_on($proxy, 'sh', input => $cluster->on(1, "$add{pgbouncer} --certificate /etc/own/50.pem")), qr/\A1 .*postgres cannot read a private key/,
 	'the script reports a certificate that PgBouncer cannot read');
 $cluster->on($proxy, 'chown postgres /etc/own/50.pem');
 add('pgbouncer', '', 't');
 like($cluster->on($proxy, 'cat /etc/pgbouncer/pgbouncer.ini'), qr/^server_tls_sslmode = verify-full/m, 'PgBouncer verifies the members');
-soon('the members control both proxies', qr/\A0 .*problems: 0/s, 1, 'patroni_ctl check');
+$cluster->soon('the members control both proxies', qr/\A0 .*problems: 0/s, 1, 'patroni_ctl check');
 
 # --- a standby with a wrong certificate ---
 
 ($standby) = $cluster->standbys_of([ 1, 2 ]);
 $cluster->on($standby, 'ln -sf 50.pem /etc/own/server.pem');
 $cluster->sql($standby, 'SELECT pg_reload_conf()');
-soon('an update warns, and does not lower the verification', qr/^sslmode=verify-full .*cannot connect to member "10.0.0.$standby"/ms, 1, $add{pgbouncer});
+$cluster->soon('an update warns, and does not lower the verification', qr/^sslmode=verify-full .*cannot connect to member "10.0.0.$standby"/ms, 1, $add{pgbouncer});
 $cluster->on(1, 'patroni_ctl proxy remove pgbouncer 10.0.0.50');
 ($messages) = add('pgbouncer', '', 't');
 like($messages, qr/PgBouncer cannot verify the members/, 'a new PgBouncer only encrypts');

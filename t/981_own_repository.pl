@@ -5,7 +5,7 @@
 use strict;
 use warnings;
 
-use Backups qw(ctl small_wal);
+use Backups qw(small_wal);
 use IO::Socket::INET;
 use JSON::PP qw(decode_json);
 use PatroniCluster;
@@ -123,14 +123,14 @@ pg1-socket-path=$sockets
 END_OF_TEXT
 pgbackrest(qw(--repo=2 repo-create)) if $ENV{AZURITE};
 pgbackrest(qw(--stanza=shop stanza-create));
-like(ctl($node, qw(copy drops)), qr/^1 .*no backup repository.*--stanza/s, 'without archiving, a stanza must be named');
+like($node->ctl(qw(copy drops)), qr/^1 .*no backup repository.*--stanza/s, 'without archiving, a stanza must be named');
 
 my $archive = qq{TOKEN=$secret pgbackrest --config "$conf" --stanza shop archive-push %p};
 
 sub in_shop { my ($member, $sql) = @_; return ($member->try_sql("\\connect shop\n$sql"))[1]; }
 
 $node->sql("ALTER SYSTEM SET archive_mode = on; ALTER SYSTEM SET archive_command = '$archive'; CREATE DATABASE shop STRATEGY file_copy");
-like(ctl($node, 'restart', $cluster->{scope}, '--force'), qr/^0 /, 'the user turns archiving on');
+like($node->ctl('restart', $cluster->{scope}, '--force'), qr/^0 /, 'the user turns archiving on');
 $cluster->wait_for_leader;
 in_shop($node, 'CREATE TABLE orders AS SELECT 1 AS id');
 pgbackrest(qw(--stanza=shop --repo=2 backup));
@@ -147,17 +147,17 @@ in_shop($node, 'DROP TABLE orders');
 PatroniCluster::spew("$base/spool/archive/shop/mark", '');
 
 my $before = contents();
-my $state = sub { ctl($node, 'show-config') . $node->sql('SELECT pg_postmaster_start_time()') };
+my $state = sub { $node->ctl('show-config') . $node->sql('SELECT pg_postmaster_start_time()') };
 my $unchanged = $state->();
 
 # --- bad input ---
 
-like(ctl($node, qw(restore --latest), @$_), qr/^2 /, "usage error: @$_") for [qw(--repo 0)], [qw(--pgbackrest-config here)], [qw(--stanza shop --repository /x)];
-like(ctl($node, qw(restore --latest --force --stanza shpo)), qr/^1 .*has no stanza "shpo".*pgbackrest info/s, 'a wrong stanza is refused');
-like(ctl($node, qw(restore --latest --force --repo 3)), qr/^1 .*cannot read stanza "shop"/s, 'a wrong repository is refused');
-like(ctl($node, qw(restore --latest --force --pgbackrest-config), "$base/none"), qr/^1 .*missing file/s, 'a missing file is refused');
-like(ctl($node, qw(restore --latest --force --copy)), qr/^1 .*run it on new hosts/s, 'the original cannot be used for a rehearsal');
-like(ctl($node, qw(restore --force --repo 1 --time), $early), qr/^1 .*no backup ended before.*pgbackrest info/s, 'a repository that is named is not replaced by another');
+like($node->ctl(qw(restore --latest), @$_), qr/^2 /, "usage error: @$_") for [qw(--repo 0)], [qw(--pgbackrest-config here)], [qw(--stanza shop --repository /x)];
+like($node->ctl(qw(restore --latest --force --stanza shpo)), qr/^1 .*has no stanza "shpo".*pgbackrest info/s, 'a wrong stanza is refused');
+like($node->ctl(qw(restore --latest --force --repo 3)), qr/^1 .*cannot read stanza "shop"/s, 'a wrong repository is refused');
+like($node->ctl(qw(restore --latest --force --pgbackrest-config), "$base/none"), qr/^1 .*missing file/s, 'a missing file is refused');
+like($node->ctl(qw(restore --latest --force --copy)), qr/^1 .*run it on new hosts/s, 'the original cannot be used for a rehearsal');
+like($node->ctl(qw(restore --force --repo 1 --time), $early), qr/^1 .*no backup ended before.*pgbackrest info/s, 'a repository that is named is not replaced by another');
 
 # These files have the same stanza.  Each "restore" ends at its question.
 PatroniCluster::spew("$base/same.conf", PatroniCluster::slurp($conf));
@@ -166,18 +166,18 @@ sub in_other { my (@words) = @_; return pgbackrest_with("$base/other.conf", '--s
 
 in_other(@$_) for ['stanza-create'], [qw(--no-archive-check backup)];
 in_other(qw(--no-archive-async archive-push), "$node->{data_directory}/pg_wal/$_") for values %{ decode_json(in_other(qw(--output=json info)))->[0]{backup}[0]{archive} };
-like(ctl($node, qw(restore --latest --copy --pgbackrest-config), "$base/same.conf"), qr/^1 .*run it on new hosts/s, 'another file can describe the own repository');
-like(ctl($node, qw(restore --latest --pgbackrest-config), "$base/other.conf"), qr/^1 .*DOES NOT ARCHIVE TO THAT STANZA/s, 'another repository gets a warning');
-like(ctl($node, qw(restore --latest --copy --pgbackrest-config), "$base/other.conf"), qr/^1 .*The restored cluster is a copy/s, 'and can be the source of a rehearsal');
+like($node->ctl(qw(restore --latest --copy --pgbackrest-config), "$base/same.conf"), qr/^1 .*run it on new hosts/s, 'another file can describe the own repository');
+like($node->ctl(qw(restore --latest --pgbackrest-config), "$base/other.conf"), qr/^1 .*DOES NOT ARCHIVE TO THAT STANZA/s, 'another repository gets a warning');
+like($node->ctl(qw(restore --latest --copy --pgbackrest-config), "$base/other.conf"), qr/^1 .*The restored cluster is a copy/s, 'and can be the source of a rehearsal');
 is($state->(), $unchanged, 'nothing was stopped or changed');
 
 # --- a private copy ---
 
-like(ctl($node, qw(copy drops --repo 2)), qr/^0 .*orders.*copy create --database shop --lsn \S+ --repo 2\b/s, 'the drop is found');
-like(ctl($node, qw(copy create --database shop --time), $early), qr{^0 .*from pgbackrest:shop/repo2.*Success}s, 'a copy uses the repository with a backup before its target');
-like(ctl($node, qw(copy restore --table orders --force)), qr/^0 /, 'the table is brought back');
+like($node->ctl(qw(copy drops --repo 2)), qr/^0 .*orders.*copy create --database shop --lsn \S+ --repo 2\b/s, 'the drop is found');
+like($node->ctl(qw(copy create --database shop --time), $early), qr{^0 .*from pgbackrest:shop/repo2.*Success}s, 'a copy uses the repository with a backup before its target');
+like($node->ctl(qw(copy restore --table orders --force)), qr/^0 /, 'the table is brought back');
 is(in_shop($node, 'TABLE orders'), 1, 'it has the row of that time');
-like(ctl($node, qw(copy remove)), qr/^0 /, 'the copy is removed');
+like($node->ctl(qw(copy remove)), qr/^0 /, 'the copy is removed');
 
 # --- a rehearsal ---
 
@@ -186,14 +186,14 @@ my ($spare, $standby) = $rehearsal->nodes;
 my @source = (qw(--stanza shop --pgbackrest-config), $conf, '--time', $late);
 
 start($spare);
-like(ctl($spare, @$_, @source), qr/^1 .*stanza "shop" belongs to another cluster/s, "@$_ refuses another cluster's stanza") for [qw(restore --force)], [qw(copy create)];
+like($spare->ctl(@$_, @source), qr/^1 .*stanza "shop" belongs to another cluster/s, "@$_ refuses another cluster's stanza") for [qw(restore --force)], [qw(copy create)];
 $spare->sql('ALTER SYSTEM SET archive_mode = on');
-ctl($spare, qw(edit-config --force --pg archive_mode=on --pg), 'archive_command=pgbackrest --stanza=shop archive-push %p --config="' . $conf . '"');
-like(ctl($spare, qw(restore --force --copy), @source), qr/^0 .*the cluster is isolated/s, 'a rehearsal accepts it');
+$spare->ctl(qw(edit-config --force --pg archive_mode=on --pg), 'archive_command=pgbackrest --stanza=shop archive-push %p --config="' . $conf . '"');
+like($spare->ctl(qw(restore --force --copy), @source), qr/^0 .*the cluster is isolated/s, 'a rehearsal accepts it');
 is(in_shop($spare, q{SELECT id, current_setting('archive_mode') FROM orders}), '2|off', 'it has the data, and does not archive');
-unlike(ctl($spare, 'show-config'), qr/^(?:0 )?backup:/m, 'it has no built-in backups');
-like(ctl($spare, 'check'), qr/cluster is isolated/, 'check reports the isolation');
-ctl($spare, qw(edit-config --force), clone_from_backup($standby));
+unlike($spare->ctl('show-config'), qr/^(?:0 )?backup:/m, 'it has no built-in backups');
+like($spare->ctl('check'), qr/cluster is isolated/, 'check reports the isolation');
+$spare->ctl(qw(edit-config --force), clone_from_backup($standby));
 $standby->start;
 $rehearsal->is_soon(sub { in_shop($standby, 'TABLE orders') }, 2, 'a standby joins it, although the only replica method restores a backup', every_ms => 500);
 unlike($standby->log_text, qr/replica with method "backup"/, 'that method is not tried');
@@ -203,20 +203,20 @@ is_deeply(contents(), $before, 'the copy and the rehearsal have written nothing 
 
 # --- a restore ---
 
-ctl($node, qw(edit-config --force), clone_from_backup($node));
-like(ctl($node, qw(restore --time), $early), qr/^1 .*may have no standby until you take a new backup/s, 'before its question, a restore warns if no replica method would work');
-unlike(ctl($node, qw(restore --time), $late), qr/no standby/, 'but not for a target after the newest backup');
+$node->ctl(qw(edit-config --force), clone_from_backup($node));
+like($node->ctl(qw(restore --time), $early), qr/^1 .*may have no standby until you take a new backup/s, 'before its question, a restore warns if no replica method would work');
+unlike($node->ctl(qw(restore --time), $late), qr/no standby/, 'but not for a target after the newest backup');
 
-my $config = ctl($node, 'show-config');
+my $config = $node->ctl('show-config');
 
-like(ctl($node, qw(restore --force --time), $late), qr{^0 .*pgbackrest:shop/repo1.*Success.*CREATE EXTENSION}s, 'the cluster is restored, with a warning that it lacks the extension');
+like($node->ctl(qw(restore --force --time), $late), qr{^0 .*pgbackrest:shop/repo1.*Success.*CREATE EXTENSION}s, 'the cluster is restored, with a warning that it lacks the extension');
 is(in_shop($node, 'TABLE orders'), 2, 'to that time');
-is(ctl($node, 'show-config'), $config, 'its configuration is unchanged');
+is($node->ctl('show-config'), $config, 'its configuration is unchanged');
 is($node->sql('SHOW archive_command'), $archive, 'and so is its archiving');
 ok(-e "$base/spool/archive/shop/mark", "the archiver's spool is untouched");
 is_deeply([ glob "$base/log/*{restore,get}*" ], [], "nothing is logged in the user's directory");
 like(pgbackrest(qw(--stanza=shop --log-level-console=info backup)), qr/new backup label = \S+I$/m, 'the next incremental backup succeeds');
-like(ctl($node, qw(restore --force --latest --timeline 1 --repo 2)), qr/^0 .*Success/s, 'the restore is undone from the second repository');
+like($node->ctl(qw(restore --force --latest --timeline 1 --repo 2)), qr/^0 .*Success/s, 'the restore is undone from the second repository');
 is(in_shop($node, 'TABLE orders'), 1, 'with the last commits');
 
 my @places = map { @$_{qw(store_directory log_directory)} } $cluster, $rehearsal;
@@ -232,13 +232,13 @@ $node->stop;
 PatroniCluster::spew($conf, PatroniCluster::slurp($conf) =~ s/^pg1-path=\K.*/$spare->{data_directory}/mr =~ s/^pg1-port=\K.*/$spare->{port}/mr =~ s/^pg1-socket-path=\K.*/$rehearsal->{sockets}/mr);
 $spare->start;
 $rehearsal->wait_for_leader;
-like(ctl($spare, qw(restore --force --copy --latest --stanza shop --pgbackrest-config), $conf), qr/^0 .*Success/s, 'the rehearsal is repeated');
-ctl($spare, qw(edit-config --force --set isolated_from=null));
-$rehearsal->wait_for('archiving needs a restart', sub { ctl($spare, 'list') =~ /Pending restart/ }, every_ms => 500);
-ctl($spare, 'restart', $rehearsal->{scope}, '--force');
+like($spare->ctl(qw(restore --force --copy --latest --stanza shop --pgbackrest-config), $conf), qr/^0 .*Success/s, 'the rehearsal is repeated');
+$spare->ctl(qw(edit-config --force --set isolated_from=null));
+$rehearsal->wait_for('archiving needs a restart', sub { $spare->ctl('list') =~ /Pending restart/ }, every_ms => 500);
+$spare->ctl('restart', $rehearsal->{scope}, '--force');
 $rehearsal->wait_for_leader;
 like(pgbackrest(qw(--stanza=shop --log-level-console=info --type=full backup)), qr/new backup label/, 'after the isolation, it can be backed up');
-like(ctl($spare, qw(copy create --latest)), qr/^0 .*Success/s, 'and that backup can be read');
-ctl($spare, qw(copy remove));
+like($spare->ctl(qw(copy create --latest)), qr/^0 .*Success/s, 'and that backup can be read');
+$spare->ctl(qw(copy remove));
 
 done_testing();

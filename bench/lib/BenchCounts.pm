@@ -13,7 +13,7 @@ use DBI;
 use List::Util qw(pairs sum0);
 use PatroniCluster;
 use PlainServer qw(pg_ctl pg_program);
-use SetupCluster qw(setup_cluster ctl_on);
+use SetupCluster qw(setup_cluster);
 
 use constant TRANSACTIONS => 100;
 
@@ -231,7 +231,7 @@ sub remove_library
 	my @standbys = grep { $_ != $primary } $cluster->nodes;
 	my %files = map { $_ => PatroniCluster::slurp($_) } map { glob "$_->{data_directory}/*.conf" } $cluster->nodes;
 
-	ctl_on($primary, qw(pause --wait)) =~ /^0 / or die "could not pause the cluster\n";
+	$primary->ctl(qw(pause --wait)) =~ /^0 / or die "could not pause the cluster\n";
 	$_->stop for @standbys, $primary;
 	pg_ctl($_, 'stop') for grep { $_->postmaster_pid } $primary, @standbys;
 	for my $path (keys %files)
@@ -270,7 +270,7 @@ sub measure
 	$_->start for $cluster->nodes;
 	my $primary = $cluster->wait_for('a primary has two standbys', sub { (grep { has_standbys($_) } $cluster->nodes)[0] }, every_ms => 500);
 	my $member = count_side($primary, "$directory/member", $n_runs, sub {
-		my $output = ctl_on($primary, qw(restart --force demo), $primary->{host});
+		my $output = $primary->ctl(qw(restart --force demo), $primary->{host});
 
 		die "could not restart the primary: $output\n" if $output !~ /^0 /;
 	});

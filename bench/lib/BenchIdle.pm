@@ -8,7 +8,7 @@ use warnings;
 use BenchCost;
 use List::Util qw(sum0);
 use PatroniCluster;
-use SetupCluster qw(setup_cluster ctl_on etcd_pids);
+use SetupCluster qw(setup_cluster etcd_pids);
 
 use constant PARTS => qw(etcd patroni_store supervisor worker server);
 
@@ -19,7 +19,7 @@ sub start_cluster
 	my $cluster = setup_cluster($name, edit => sub { s/local all all peer/local all all trust/ });
 
 	$_->start for $cluster->nodes;
-	$cluster->wait_for('the cluster is healthy', sub { ctl_on(($cluster->nodes)[0], 'list') =~ /Health: healthy \(3 of 3/ }, every_ms => 1000);
+	$cluster->wait_for('the cluster is healthy', sub { ($cluster->nodes)[0]->ctl('list') =~ /Health: healthy \(3 of 3/ }, every_ms => 1000);
 	my ($primary) = grep { $_->sql('SELECT pg_is_in_recovery()') eq 'f' } $cluster->nodes;
 
 	$primary->sql("CREATE DATABASE db$_ STRATEGY file_copy") for 1 .. $n_databases;
@@ -70,7 +70,7 @@ sub check_seconds
 	my ($cluster) = @_;
 	my @pids = ($$, @{ processes($cluster)->{server} });
 	my $before_us = BenchCost::spent_us(@pids);
-	my $report = ctl_on(($cluster->nodes)[0], 'check');
+	my $report = ($cluster->nodes)[0]->ctl('check');
 
 	die "the check is incomplete: $report\n" if $report !~ /^Members: 3/m || $report =~ /cannot log in|could not compare/;
 	return (BenchCost::spent_us(@pids) - $before_us) / 1e6;
@@ -96,7 +96,7 @@ sub measure
 	}
 	for my $cluster (values %$clusters)
 	{
-		die "a cluster is no longer healthy\n" if ctl_on(($cluster->nodes)[0], 'list') !~ /Health: healthy \(3 of 3/;
+		die "a cluster is no longer healthy\n" if ($cluster->nodes)[0]->ctl('list') !~ /Health: healthy \(3 of 3/;
 	}
 	return \%results;
 }

@@ -6,17 +6,9 @@ use strict;
 use warnings;
 
 use Exporter qw(import);
-our @EXPORT_OK = qw(archive_segment ctl labels_in reasons_of small_wal wait_for_backups);
+our @EXPORT_OK = qw(archive_segment labels_in reasons_of small_wal wait_for_backups);
 
 use PatroniCluster;
-
-# Exit status, output and errors of patroni_ctl on a node, in one text.
-sub ctl
-{
-	my ($node, @words) = @_;
-
-	return join ' ', $node->{cluster}->patroni_ctl({ config => $node->{yaml}, timeout => 600 }, @words);
-}
 
 # Complete a WAL segment, and return its name once archive_command has succeeded for it.
 # Each new segment makes the archiver try again at once.

@@ -38,8 +38,7 @@ sub set_nofailover
 	for my $node (@nodes)
 	{
 		$node->{config}{tags}{$_} = $is_on ? JSON::PP::true : JSON::PP::false for qw(nofailover nosync);
-		$node->write_config;
-		$node->reload;
+		$node->reconfigure;
 	}
 	for my $node (@nodes)
 	{

@@ -5,6 +5,7 @@ package Hosts;
 
 use strict;
 use warnings;
+use parent 'Fixture';
 
 use Carp qw(croak);
 use File::Temp ();
@@ -14,6 +15,7 @@ use Test::More;
 use Time::HiRes qw(sleep);
 
 my $tool = 'test/tools/hosts.sh';
+my $psql = 'cd /; runuser -u postgres -- psql -XAtq -v ON_ERROR_STOP=1';
 my @all;
 
 # The major version of the server in that directory, by default of the staged one.
@@ -60,10 +62,11 @@ END_OF_TEXT
 	return;
 }
 
+# Options, in seconds, that save CPU time: pause_s precedes each look of soon(), and interval_s is the first interval of a wait.
 sub new
 {
-	my ($class) = @_;
-	my $self = bless { directory => File::Temp::tempdir('hosts.XXXXXX', TMPDIR => 1), booted => {} }, $class;
+	my ($class, %option) = @_;
+	my $self = bless { %option, directory => File::Temp::tempdir('hosts.XXXXXX', TMPDIR => 1), booted => {} }, $class;
 
 	umask 022;
 	install("$self->{directory}/image");
@@ -169,6 +172,26 @@ sub on
 	return $out;
 }
 
+# on(), try_on() and run_on() for a statement, as the user postgres.  Option: database.
+sub psql_command { my ($sql, %option) = @_; return (join(' ', $psql, $option{database} // ()), input => $sql); }
+sub sql { my ($self, $host, @statement) = @_; return $self->on($host, psql_command(@statement)); }
+sub try_sql { my ($self, $host, @statement) = @_; return $self->try_on($host, psql_command(@statement)); }
+sub run_sql { my ($self, $host, @statement) = @_; return $self->run_on($host, psql_command(@statement)); }
+
+# Change the dynamic configuration of host 1's cluster.  Each pair is KEY=VALUE.
+sub configure { my ($self, @pairs) = @_; return $self->on(1, join ' -s ', 'patroni_ctl edit-config --force', @pairs); }
+
+# Run a "proxy add" command on $host, and the script that it prints on $proxy.  Returns the command's messages.
+sub add_proxy
+{
+	my ($self, $host, $command, $proxy) = @_;
+	my ($status, $script, $messages) = $self->try_on($host, $command);
+
+	$self->give_up("$command: $messages") if $status != 0;
+	$self->on($proxy, 'sh', input => $script);
+	return $messages;
+}
+
 # The process that holds the hosts' bridge and disks.
 sub network_pid { my ($self) = @_; return PatroniCluster::slurp("$self->{directory}/ready") + 0; }
 
@@ -219,7 +242,7 @@ sub wait_for
 	my ($self, $what, $check) = @_;
 	my $end = time + $PatroniCluster::default_timeout;    ## no critic (ProhibitPackageVars)
 	my ($seen, $result) = ('');
-	my $interval = 0.2;    # it grows, because each poll starts several programs
+	my $interval = $self->{interval_s} // 0.2;    # it grows, because each poll starts several programs
 
 	until ($result = $check->(\$seen))
 	{

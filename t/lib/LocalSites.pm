@@ -5,6 +5,7 @@ package LocalSites;
 
 use strict;
 use warnings;
+use parent 'Fixture';
 
 use Backups qw(small_wal);
 use JSON::PP ();
@@ -129,8 +130,7 @@ sub set_link
 	my $hba = $node->{config}{postgresql}{pg_hba};
 
 	$is_up ? shift @$hba : unshift @$hba, 'host replication all all reject';
-	$node->write_config;
-	$node->reload;
+	$node->reconfigure;
 	return $is_up || $self->wait_for('south is rejected', sub {
 		$node->sql('SELECT pg_terminate_backend(pid) FROM pg_stat_replication');
 		return !$self->report('south')->{is_streaming};

@@ -10,7 +10,7 @@ use JSON::PP ();
 use MIME::Base64 qw(encode_base64 decode_base64);
 use PatroniCluster;
 use Proxies;
-use SetupCluster qw(setup_cluster ctl_on);
+use SetupCluster qw(setup_cluster);
 use Test::More;
 
 # The old and the new major version.  Skips the test if it cannot run.
@@ -108,7 +108,7 @@ sub get
 sub ctl
 {
 	my ($self, @words) = @_;
-	my $said = ctl_on(($self->{cluster}->nodes)[0], @words);
+	my $said = ($self->{cluster}->nodes)[0]->ctl(@words);
 
 	note($said);
 	$self->find_directories;

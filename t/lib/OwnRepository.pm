@@ -7,7 +7,7 @@ package OwnRepository;
 use strict;
 use warnings;
 
-use Backups qw(archive_segment ctl small_wal);
+use Backups qw(archive_segment small_wal);
 use File::Path qw(remove_tree);
 use JSON::PP qw(decode_json);
 use PatroniCluster;
@@ -146,13 +146,13 @@ sub copy
 	my ($self, @words) = @_;
 	my $node = $self->{node};
 
-	$self->{output} = ctl($node, qw(copy create), @words);
+	$self->{output} = $node->ctl(qw(copy create), @words);
 	return 'refused' if $self->{output} !~ /^0 /;
 
 	my $host = decode_json(($self->{cluster}->patroni_ctl({ config => $node->{yaml} }, qw(copy list --format json)))[1])->[0]{Host};
 	my (undef, $rows) = PatroniCluster::run_command([ qw(psql -XAt -U postgres -p 5432 -h), $host, '-c', $ROWS ]);
 
-	ctl($node, qw(copy remove));
+	$node->ctl(qw(copy remove));
 	return $rows;
 }
 
@@ -161,7 +161,7 @@ sub restore
 {
 	my ($self, @words) = @_;
 
-	$self->{output} = ctl($self->{node}, qw(restore --force), @words);
+	$self->{output} = $self->{node}->ctl(qw(restore --force), @words);
 	return $self->{output} =~ /^0 / ? $self->{node}->sql($ROWS) : 'refused';
 }
 

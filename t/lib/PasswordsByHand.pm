@@ -49,7 +49,7 @@ sub follow
 	$run->('systemctl reload', @members);
 	for my $host (@clusters)
 	{
-		$hosts->wait_for("host $host resumes, as step 7 says", sub { my ($seen) = @_; (${$seen} = join ' ', $hosts->try_on($host, $page->fetch($HEADING, 'patroni_ctl resume'))) =~ /^0 .*Success/s });
+		$hosts->wait_for("host $host resumes, as step 7 says", sub { my ($seen) = @_; (${$seen} = $hosts->run_on($host, $page->fetch($HEADING, 'patroni_ctl resume'))) =~ /^0 .*Success/s });
 	}
 	$hosts->on($_, $page->fetch($HEADING, 'PGBACKREST') =~ s/=PASSPHRASE/=$passphrases[0]/r) for @{ $option{backups} // [] };
 	is_deeply([ $run->('patroni_ctl backup key', @members) ], \@passphrases, 'all members have their passphrase') if @passphrases;

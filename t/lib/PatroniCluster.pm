@@ -19,6 +19,7 @@ package PatroniCluster;
 
 use strict;
 use warnings;
+use parent 'ClusterCommands';
 
 use Exporter qw(import);
 our @EXPORT = qw(measured BUSY_MS LONG_LEASE SHORT_LEASE);
@@ -343,6 +344,8 @@ sub process_tree
 # Option "etcds": how many etcd servers, where there are namespaces; one unless told.
 # Option "election_ms": the election timeout of etcd, also of the built-in one.
 # Option "store": one of t/lib/Store in the place of etcd, as "Consul"; it is {store}.
+# Option "commands": defaults for try_on() and ctl(); see ClusterCommands.pm.
+# Option "peer": local connections use peer authentication, so the servers' user runs psql.
 # Option "panics": PostgreSQL itself will, for what the test does to its files.
 # Option "https": the names of members that answer over HTTPS, and only to those who have the certificate, which is
 # {certificate} with .crt and .key behind it; the others answer over HTTP.
@@ -1235,6 +1238,7 @@ package PatroniCluster::Node;
 
 use strict;
 use warnings;
+use parent 'NodeCommands';
 
 use Test::More;
 use Time::HiRes qw(usleep);
@@ -1594,11 +1598,12 @@ sub try_sql
 	my $conninfo = 'host=' . ($self->{sockets} // $self->{cluster}{sockets}) . " port=$self->{port} user="
 	  . ($option{user} // 'postgres') . ' dbname=' . ($option{database} // 'postgres');
 	my %timeouts = (timeout => $option{timeout} // 90, connect_timeout => $option{connect_timeout} // ($option{timeout} ? 3 : 30));
+	my @prefix = $self->{cluster}{option}{peer} ? @as_user : ();
 
-	return $poll_session->query($conninfo, $sql, %timeouts) if $poll_session && !$option{reconnect} && PollSession::accepts($conninfo, $sql);
+	return $poll_session->query($conninfo, $sql, %timeouts) if $poll_session && !@prefix && !$option{reconnect} && PollSession::accepts($conninfo, $sql);
 	local $ENV{PGCONNECT_TIMEOUT} = $timeouts{connect_timeout};
 	return PatroniCluster::run_command(
-		[ 'psql', '-XAtq', '-v', 'ON_ERROR_STOP=1', '-v', 'VERBOSITY=verbose', '-f', '-', '-d', $conninfo ],
+		[ @prefix, 'psql', '-XAtq', '-v', 'ON_ERROR_STOP=1', '-v', 'VERBOSITY=verbose', '-f', '-', '-d', $conninfo ],
 		input => $sql, timeout => $timeouts{timeout});
 }
 

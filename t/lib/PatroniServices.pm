@@ -105,7 +105,7 @@ sub replace_etcd
 
 	for my $change ("remove $id", "add node$new --peer-urls https://10.0.0.$new:2380")
 	{
-		$hosts->wait_for("etcd accepts: $change", sub { my ($seen) = @_; ($$seen = join ' ', $hosts->try_on(HOST, "$member $change")) =~ /\A0 / });
+		$hosts->wait_for("etcd accepts: $change", sub { my ($seen) = @_; ($$seen = $hosts->run_on(HOST, "$member $change")) =~ /\A0 / });
 	}
 	return $self->start_etcd($new, 'existing', $new, @others);
 }

@@ -8,23 +8,15 @@ use warnings;
 
 use Carp qw(croak);
 use Exporter qw(import);
-our @EXPORT_OK = qw(setup_cluster ctl_on etcd_pids etcd_leader join_node adapt_to_tests);
+our @EXPORT_OK = qw(setup_cluster etcd_pids etcd_leader join_node adapt_to_tests);
 
 use PatroniCluster;
-
-# Exit status, output and errors of patroni_ctl in one text.
-sub ctl_on
-{
-	my ($node, @words) = @_;
-
-	return join ' ', PatroniCluster::run_command([ $node->{cluster}->in_namespace($node->{name}), 'patroni_ctl', '-c', $node->{yaml}, @words ], timeout => 180);
-}
 
 sub set_up
 {
 	my ($node, @options) = @_;
 	local @ENV{qw(PATRONI_POSTGRESQL_BIN_DIR PATRONI_POSTGRESQL_DATA_DIR)} = ($ENV{PG_BINDIR}, $node->{data_directory});
-	my $said = ctl_on($node, qw(setup --force), @options);
+	my $said = $node->ctl(qw(setup --force), @options);
 
 	croak "setup has failed on $node->{name}: $said" if $said !~ /^0 /;
 	return;
@@ -36,11 +28,12 @@ sub set_up
 #   spare     how many of them, the last ones, are not set up
 #   ports     the values of --port, --rest-port and --dcs-port; by default those of a run with +PORTS=5433:8010:2400
 #   options   a function of the nodes that returns further options of setup; paths are those of the first node
+#   peer      as for a PatroniCluster; sql() needs it unless the file admits root
 #   edit      a function that changes the file in $_
 sub setup_cluster
 {
 	my ($name, %option) = @_;
-	my $cluster = PatroniCluster->new($name, namespaces => 1, members => $option{members} // 3);
+	my $cluster = PatroniCluster->new($name, namespaces => 1, members => $option{members} // 3, peer => $option{peer}, commands => { timeout => 180 });
 	my ($first) = my @nodes = $cluster->nodes;
 	my @ports = @{ $option{ports} // [ split /:/, $ENV{PORTS} // '' ] };
 
@@ -82,11 +75,11 @@ sub adapt_to_tests
 	return;
 }
 
-# "node export NAME" on one node, piped into "node join" on another.  Returns what ctl_on() would.
+# "node export NAME" on one node, piped into "node join" on another.  Returns what ctl() would.
 sub join_node
 {
 	my ($from, $name, $node) = @_;
-	my ($export) = ctl_on($from, qw(node export), $name) =~ /^0 (\{.*\})/ or croak "could not export $name";
+	my ($export) = $from->ctl(qw(node export), $name) =~ /^0 (\{.*\})/ or croak "could not export $name";
 
 	return join ' ', PatroniCluster::run_command([ $node->{cluster}->in_namespace($node->{name}), qw(patroni_ctl node join) ],
 		input => $export =~ s/\Q$from->{directory}\E/$node->{directory}/gr);
@@ -106,7 +99,7 @@ sub etcd_leader
 	my ($cluster) = @_;
 
 	return $cluster->wait_for('all members of etcd vote', sub {
-		my ($host) = ctl_on(($cluster->nodes)[0], 'store') =~ /^0 .*\| ([\d.]+):\d+ +\| leader/s or return;
+		my ($host) = ($cluster->nodes)[0]->ctl('store') =~ /^0 .*\| ([\d.]+):\d+ +\| leader/s or return;
 
 		return (grep { $_->{host} eq $host } $cluster->nodes)[0];
 	}, every_ms => 300);

@@ -6,7 +6,7 @@ use strict;
 use warnings;
 
 use Exporter qw(import);
-our @EXPORT = qw(use_old_release programs_of use_own_server install start_with);
+our @EXPORT = qw(use_old_release programs_of use_own_server install installed_ctl start_with);
 
 use File::Copy qw(copy);
 use PatroniCluster;
@@ -62,6 +62,9 @@ sub install
 	}
 	$node->{release} = $release;
 }
+
+# A node's ctl() with the program of the release that is installed there.
+sub installed_ctl { my ($node, @words) = @_; return $node->ctl({ program => "$directory{ $node->{release} }/patroni_ctl" }, @words); }
 
 # Start a member that does not run with that release.
 sub start_with

@@ -9,6 +9,7 @@ package TwoSites;
 
 use strict;
 use warnings;
+use parent 'Fixture';
 
 use PatroniCluster;
 use SlowNetwork;

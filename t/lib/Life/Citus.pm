@@ -111,7 +111,7 @@ sub edit_for_new_host
 
 	$self->SUPER::edit_for_new_host($host, @all[ 0 .. 2 ]);
 	my $incomplete = $_;
-	my $said = join ' ', $self->try_on($host, 'cat > ' . $self->file . '; patroni_ctl setup --force', input => $incomplete);
+	my $said = $self->run_on($host, 'cat > ' . $self->file . '; patroni_ctl setup --force', input => $incomplete);
 
 	croak "setup has accepted a host without a group: $said" if $said !~ ($host == $all[3] ? qr/\A1 / : qr/\A1 .*no Citus group.*"nodes"/s);
 	for my $number (0, 1)

@@ -62,7 +62,7 @@ sub drop_slot
 	my $slot = q{FROM pg_replication_slots WHERE slot_name = 'feed'};
 
 	$self->stop('consumer');
-	$self->{cluster}->patiently(soon => 'the slot is not in use', qr/\A0 0/, $self->{cluster}->client, qq{$psql -c "SELECT count(*) $slot AND active"});
+	$self->{cluster}->patiently(wait_for_output => 'the slot is not in use', qr/\A0 0/, $self->{cluster}->client, qq{$psql -c "SELECT count(*) $slot AND active"});
 	return $self->run(qq{$psql -c "SELECT pg_drop_replication_slot(slot_name) $slot"});
 }
 

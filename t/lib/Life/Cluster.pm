@@ -19,6 +19,7 @@ package Life::Cluster;
 
 use strict;
 use warnings;
+use parent 'Fixture';
 
 use Carp qw(croak);
 use Hosts;
@@ -119,12 +120,12 @@ sub patiently
 	return $self->$method(@arguments);
 }
 
-# Wait until the exit status, output and errors of a command, in one text, match.
-sub soon
+# Wait until the text of run_on() matches.  Unlike soon() it is no assertion: a step has only one, and the benchmark none.
+sub wait_for_output
 {
 	my ($self, $what, $pattern, @command) = @_;
 
-	return $self->wait_for($what, sub { my ($seen) = @_; ($$seen = join ' ', $self->try_on(@command)) =~ $pattern });
+	return $self->wait_for($what, sub { my ($seen) = @_; ($$seen = $self->run_on(@command)) =~ $pattern });
 }
 
 # Wait until a query returns true in the database "postgres", which has the extension.
@@ -132,7 +133,7 @@ sub wait_for_sql
 {
 	my ($self, $place, $sql) = @_;
 
-	return $self->soon("on $place: $sql", qr/\A0 t\b/, $place, $self->sql_command . ' -d postgres', input => $sql);
+	return $self->wait_for_output("on $place: $sql", qr/\A0 t\b/, $place, $self->sql_command . ' -d postgres', input => $sql);
 }
 
 # Wait until one of these members is a leader.
@@ -143,7 +144,7 @@ sub leader_of
 	return $self->wait_for("one of @$group is the leader", sub {
 		my ($seen) = @_;
 
-		$$seen = join ' ', $self->try_on($group->[0], 'patroni_ctl --layout 3.0 list -f tsv');
+		$$seen = $self->run_on($group->[0], 'patroni_ctl --layout 3.0 list -f tsv');
 		return first { my $name = $self->name_of($_); $$seen =~ /\t\Q$name\E\t\S+\t(?:Standby )?Leader\trunning/ } @$group;
 	});
 }
@@ -158,7 +159,7 @@ sub wait_until_running
 	{
 		my $name = $self->name_of($member);
 
-		$self->soon("$name runs", qr/\t\Q$name\E\t.*\trunning/, $member, 'patroni_ctl --layout 3.0 list -f tsv');
+		$self->wait_for_output("$name runs", qr/\t\Q$name\E\t.*\trunning/, $member, 'patroni_ctl --layout 3.0 list -f tsv');
 	}
 	return;
 }
@@ -173,7 +174,7 @@ sub wait_until_healthy
 	{
 		my $count = @$group;
 
-		$self->soon("the members @$group are healthy", qr/\A0 (?=.*\bhealthy).*Members: $count, problems: 0/s, $group->[0], 'patroni_ctl check');
+		$self->wait_for_output("the members @$group are healthy", qr/\A0 (?=.*\bhealthy).*Members: $count, problems: 0/s, $group->[0], 'patroni_ctl check');
 	}
 	return;
 }
@@ -225,7 +226,7 @@ sub verify
 sub resubscribe
 {
 	my ($self) = @_;
-	my $report = join ' ', $self->try_on($self->slot_group->[0], 'patroni_ctl check');
+	my $report = $self->run_on($self->slot_group->[0], 'patroni_ctl check');
 	my $n_losses = () = $report =~ /has lost replication slot "feed"/g;
 
 	$self->{awaits_consumer} = 1;

@@ -74,7 +74,7 @@ sub wait_for_pods
 	my ($self) = @_;
 
 	$self->follow('TLS', 'kubectl rollout status');
-	return $self->soon('there is a synchronous standby', qr/Sync Standby/, 'pod0', 'patroni_ctl list');
+	return $self->wait_for_output('there is a synchronous standby', qr/Sync Standby/, 'pod0', 'patroni_ctl list');
 }
 
 # The synchronous standby comes first, because only it can be the candidate of a switchover.
@@ -123,7 +123,7 @@ sub create_pods
 	$self->set_secret;
 	$self->follow('Creating the cluster', 'kubectl apply');
 	$self->wait_for_pods;
-	return $self->soon('the new cluster is healthy', qr/\bhealthy/, 'admin', $self->page('Creating the cluster', 'kubectl exec'));
+	return $self->wait_for_output('the new cluster is healthy', qr/\bhealthy/, 'admin', $self->page('Creating the cluster', 'kubectl exec'));
 }
 
 # The pods get a user ID that the image does not know, and the default fsGroupChangePolicy, which changes the modes at each start.
@@ -138,7 +138,7 @@ sub create
 	$self->start_platform;
 	$self->admin('cat > kubernetes.yml', input => $manifest);
 	$self->create_pods;
-	$self->soon('"check" does not advise heartbeats', qr/\A0 (?!.*heartbeat).*Members: 3/s, 'pod0', 'patroni_ctl check');
+	$self->wait_for_output('"check" does not advise heartbeats', qr/\A0 (?!.*heartbeat).*Members: 3/s, 'pod0', 'patroni_ctl check');
 	return $self->on('pod0', join ' && ', 'test $(id -u) = ' . USER_ID, 'grep " / overlay ro," /proc/mounts', 'command -v editor',
 	  'test -s /etc/ssl/certs/ca-certificates.crt', 'patroni_ctl explain', 'patronictl list');
 }
@@ -190,7 +190,7 @@ sub scaling
 		$self->follow('Scaling', "kubectl $_", 2 => $count) for qw(scale wait);
 		pop @$group;
 		$self->primary;
-		$self->soon("the hints for the missing pod name kubectl", qr/\A(?!.*(?:system|journal)ctl).*kubectl/s, 'pod0', 'patroni_ctl list; patroni_ctl check');
+		$self->wait_for_output("the hints for the missing pod name kubectl", qr/\A(?!.*(?:system|journal)ctl).*kubectl/s, 'pod0', 'patroni_ctl list; patroni_ctl check');
 		$self->on('pod0', $self->page('Scaling', 'patroni_ctl forget', 2 => $count));
 		$self->{clients}->next_write;
 	}
@@ -294,7 +294,7 @@ sub passwords_by_hand
 		$self->admin('kubectl delete pod ' . $self->name_of($pod));
 		$self->wait_for_pods;
 	}
-	$self->soon('the verdict names the cause', qr/could not decrypt/, 'pod0', 'patroni_ctl list');
+	$self->wait_for_output('the verdict names the cause', qr/could not decrypt/, 'pod0', 'patroni_ctl list');
 	return $self->enable_backups($self->primary);
 }
 

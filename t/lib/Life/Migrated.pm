@@ -106,7 +106,7 @@ sub wait_for_endpoint
 {
 	my ($self, $host, $endpoint) = @_;
 
-	return $self->soon("host $host passes /$endpoint", qr/\A0 /, $host, "curl -sf 'http://10.0.0.$host:8008/$endpoint'");
+	return $self->wait_for_output("host $host passes /$endpoint", qr/\A0 /, $host, "curl -sf 'http://10.0.0.$host:8008/$endpoint'");
 }
 
 sub install_nodes
@@ -153,7 +153,7 @@ sub swap_standby
 	$self->wait_for_sql($host, 'SELECT pg_is_in_recovery()');
 	$self->swap($host);
 	$self->wait_for_endpoint($host, 'replica?replication_state=streaming');
-	return $self->soon('the DCS has that', qr/[.]$host\t(?:Replica|Sync Standby)\trunning/, $host, 'patroni_ctl list -f tsv');
+	return $self->wait_for_output('the DCS has that', qr/[.]$host\t(?:Replica|Sync Standby)\trunning/, $host, 'patroni_ctl list -f tsv');
 }
 
 # Wait until a standby is synchronous, according to both the primary and the DCS.
@@ -248,7 +248,7 @@ sub verify
 		my ($pattern, $port) = (join('|', @nodes), PatroniServices::PORTS->{$name});
 
 		$self->wait_for_port($name, @nodes);
-		$self->patiently(soon => "the port \"$name\" serves a query", qr/\A0 10\.0\.0\.(?:$pattern) /, $self->client,
+		$self->patiently(wait_for_output => "the port \"$name\" serves a query", qr/\A0 10\.0\.0\.(?:$pattern) /, $self->client,
 			"psql -XAt -c 'SELECT inet_server_addr()' -h 10.0.0.${\PatroniServices::HOST} -p $port '" . $self->{clients}->login . q{'});
 	}
 	return;
@@ -279,7 +279,7 @@ sub playbook_restore
 	}
 	$self->wait_for_sql($primary, 'SELECT NOT pg_is_in_recovery()');
 	# without hot_standby, a server shuts down instead of pausing
-	$self->soon("host $_ has reached the target", qr/\A3 /, $_, "$pg_ctl status") for @standbys;
+	$self->wait_for_output("host $_ has reached the target", qr/\A3 /, $_, "$pg_ctl status") for @standbys;
 	$self->on($primary, "$pg_ctl stop; systemctl start " . $self->unit);
 	$self->wait_for_endpoint($primary, 'leader');
 	$self->on($_, 'systemctl start ' . $self->unit) for @standbys;
@@ -365,7 +365,7 @@ sub resubscribe
 		$self->restart_pgbackrest;
 		$self->services->pgbackrest('stanza-upgrade');
 		$self->take_backup;
-		$self->patiently(soon => 'archiving works again', qr/\A(?!.*\tarchiver?_fail)/s, $self->primary, 'patroni_ctl check -f tsv');
+		$self->patiently(wait_for_output => 'archiving works again', qr/\A(?!.*\tarchiver?_fail)/s, $self->primary, 'patroni_ctl check -f tsv');
 	}
 	return $self->SUPER::resubscribe;
 }

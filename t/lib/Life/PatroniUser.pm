@@ -50,7 +50,7 @@ sub lose_primary
 	$self->{clients}->next_write;
 	my $new = $self->leader_of([ grep { $_ != $old } $self->members ]);
 
-	$self->soon('the new primary has announced itself', qr/told HAProxy .* is the primary/, $new, "journalctl -o cat --since \@$begin");
+	$self->wait_for_output('the new primary has announced itself', qr/told HAProxy .* is the primary/, $new, "journalctl -o cat --since \@$begin");
 	return $self->revive($old);
 }
 
@@ -85,8 +85,8 @@ sub reinstall_patroni
 	my ($self, $host) = @_;
 
 	$self->on($host, DebianPatroni::APT . ' install patroni');
-	$self->soon("host $host runs Patroni", qr{\A0 /usr/bin/python3}, $host, 'readlink /proc/$(systemctl show -P MainPID patroni@' . $self->scope . ')/exe');
-	return $self->soon('its server runs', qr/\A0 /, $host, "curl -sf http://10.0.0.$host:8008/health");
+	$self->wait_for_output("host $host runs Patroni", qr{\A0 /usr/bin/python3}, $host, 'readlink /proc/$(systemctl show -P MainPID patroni@' . $self->scope . ')/exe');
+	return $self->wait_for_output('its server runs', qr/\A0 /, $host, "curl -sf http://10.0.0.$host:8008/health");
 }
 
 sub roll_back
@@ -97,7 +97,7 @@ sub roll_back
 
 	$self->on($old, $self->manual('migrate-from-patroni#Rolling back', 'patroni_ctl edit-config')
 		  . q{ --force --set failsafe_mode=true --set 'slots.feed={type: logical, database: postgres, plugin: test_decoding}'});
-	$self->soon("host $_ has the change", qr/\A1 /, $_, "grep heartbeat_timeout /var/lib/postgresql/$self->{major}/demo/patroni.dynamic.json") for $self->members;
+	$self->wait_for_output("host $_ has the change", qr/\A1 /, $_, "grep heartbeat_timeout /var/lib/postgresql/$self->{major}/demo/patroni.dynamic.json") for $self->members;
 	for my $host (grep { $_ != $old } $self->members)
 	{
 		$self->reinstall_patroni($host);

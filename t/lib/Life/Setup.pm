@@ -138,7 +138,7 @@ sub verify
 	my $leader = $self->leader_of($self->{groups}[0]);
 
 	# no command waits for a proxy's health check
-	return $self->patiently(soon => 'the proxy leads to the leader', qr/\A0 10\.0\.0\.$leader /, $self->client,
+	return $self->patiently(wait_for_output => 'the proxy leads to the leader', qr/\A0 10\.0\.0\.$leader /, $self->client,
 		q{psql -XAt -c 'SELECT inet_server_addr()' 'host=localhost port=5000 } . $self->{clients}->login . q{'});
 }
 
@@ -191,7 +191,7 @@ sub add_proxy
 	my ($self, $host) = @_;
 
 	$self->on($self->client, 'sh', input => $self->on($host, $self->proxy_command));
-	return $self->patiently(soon => 'the members reach the proxy', qr/\A(?!.*runtime API)/s, $host, 'patroni_ctl check');
+	return $self->patiently(wait_for_output => 'the members reach the proxy', qr/\A(?!.*runtime API)/s, $host, 'patroni_ctl check');
 }
 
 sub proxy

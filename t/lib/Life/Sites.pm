@@ -40,7 +40,7 @@ sub create
 		$self->send_files('witness.yml', $host);
 		$self->on($host, $self->manual($SECTION, 'ssh 10.0.3.1', 'ssh 10.0.3.1 ' => ''));
 	}
-	$self->soon('the witness DCS is up', qr/\A0 /, 1, $self->manual($SECTION, 'patroni_ctl -c'));
+	$self->wait_for_output('the witness DCS is up', qr/\A0 /, 1, $self->manual($SECTION, 'patroni_ctl -c'));
 	$self->send_files('north/main.yml', $_) for $self->members;
 	$self->on(1, $self->manual($SECTION, 'patroni_ctl reload'));
 	for my $host (@south)
@@ -57,7 +57,7 @@ sub wait_until_healthy
 {
 	my ($self) = @_;
 
-	$self->patiently(soon => 'the standby site could take over', qr/standby +\| streaming .* automatic/, $self->{groups}[0][0], 'patroni_ctl list') if $self->groups > 1;
+	$self->patiently(wait_for_output => 'the standby site could take over', qr/standby +\| streaming .* automatic/, $self->{groups}[0][0], 'patroni_ctl list') if $self->groups > 1;
 	return $self->SUPER::wait_until_healthy;
 }
 
@@ -141,7 +141,7 @@ sub passwords_by_hand
 	my $primary = $self->primary;
 
 	return $self->SUPER::passwords_by_hand(primaries => [$primary], witnesses => [ $self->witnesses ],
-		after_pause => sub { $self->soon('the witness DCS has the pause', qr/site "north" is paused/, $primary, 'patroni_ctl list') });
+		after_pause => sub { $self->wait_for_output('the witness DCS has the pause', qr/site "north" is paused/, $primary, 'patroni_ctl list') });
 }
 
 # The section "multisite" has been left in the files, and the refusal says what to do.
@@ -150,7 +150,7 @@ sub wait_for_empty_cluster
 	my ($self) = @_;
 	my ($first) = $self->members;
 
-	$self->soon('the new DCS is up', qr/\A0 /, $first, 'patroni_ctl store');
+	$self->wait_for_output('the new DCS is up', qr/\A0 /, $first, 'patroni_ctl store');
 	$self->on($first, '! patroni_ctl restore --latest --force 2>&1', prints => qr/remove the section "multisite".*restart its supervisor/);
 	for my $host ($self->members)
 	{
