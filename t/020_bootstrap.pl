@@ -17,8 +17,7 @@ $cluster->wait_until_published;
 
 my @standbys = $cluster->standbys;
 is(scalar @standbys, 2, 'one leads, two follow');
-$leader->wait_for_sql('SELECT count(*) = 3 FROM patroni.member');
-pass('the extension is there and shows three members');
+$leader->soon_true('the extension is there and shows three members', 'SELECT count(*) = 3 FROM patroni.member');
 $cluster->is_soon(sub { $leader->sql("SELECT string_agg(role, ' ' ORDER BY role) FROM patroni.member") }, 'leader replica replica',
 	'with their roles');
 $cluster->is_soon(sub { $leader->sql('SELECT is_managed, is_enabled, is_open, baton FROM patroni.lease') }, 't|t|t|worker',

@@ -25,7 +25,6 @@ sub switch_over
 	ok($status == 0 || ($from == $old && $err =~ /terminating connection|closed the connection/),
 		"$name: the command is carried out") or diag($err);
 	my $new = $cluster->wait_for_leader($candidate ? (is => $candidate) : (not => $old));
-	ok($new, "$name: there is a new leader");
 	$_->wait_for_acks(20, from => $new, after_us => $begin_us) for values %writers;
 	$cluster->wait_until_published;
 	unlike($old->log_text, qr/pg_rewind/, "$name: the old leader follows without pg_rewind");

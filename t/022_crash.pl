@@ -58,8 +58,7 @@ for my $round (1 .. 2)
 	measured(sprintf('postmaster killed: %s leads, no writes for %.0f ms',
 			$new == $leader ? 'the same' : 'another', $writer->longest_gap($begin_us)));
 	$cluster->settle;
-	$writer->wait_for_more;
-	ok(1, "round $round: after the loss of the postmaster writing goes on and all members stream");
+	$writer->wait_for_more;    # after the loss of the postmaster writing goes on and all members stream
 }
 
 # --- the whole node ---
@@ -68,7 +67,6 @@ $leader = $cluster->leader;
 $begin_us = PatroniCluster::now_us();
 $leader->kill9;
 my $new = $cluster->wait_for_leader(not => $leader);
-ok($new, 'after the loss of a node another one leads');
 $writer->wait_for_acks(20, from => $new, after_us => $begin_us);
 $gap = $writer->longest_gap($begin_us);
 measured(sprintf('node killed: no writes for %.0f ms, ttl %d s', $gap, $ttl));

@@ -40,8 +40,7 @@ my $closed_us = PatroniCluster::now_us();
 my $last_us = (reverse $writer->acks)[0]{acked_us};
 cmp_ok($last_us, '>', $stopped_us, 'writes are acknowledged after the store is gone');
 cmp_ok($last_us - $stopped_us, '<', 1000 * (TTL * 1000 + BUSY_MS), 'but not after the ttl');
-$leader->wait_for_sql('SELECT count(*) > 0 FROM writes');
-ok(1, 'reading goes on');
+$leader->soon_true('reading goes on', 'SELECT count(*) > 0 FROM writes');
 is($leader->rest('/primary')->{status}, 503, 'health checks say so');
 $cluster->wait_for('the standbys know that the store is gone', sub {
 	2 == grep { $_->log_text($offset{ $_->{name} }) =~ /the DCS is unreachable.*Rule/ } $cluster->standbys_of($leader);

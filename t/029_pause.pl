@@ -17,7 +17,7 @@ $leader->sql('SELECT patroni.pause()');
 is($cluster->key_json('config')->{pause}, JSON::PP::true, 'the store says that the cluster is paused');
 for my $node ($cluster->nodes)
 {
-	ok($cluster->wait_for("$node->{name} knows it", sub { $node->rest('/patroni')->{json}{pause} }), "$node->{name} knows it");
+	$cluster->soon("$node->{name} knows it", sub { $node->rest('/patroni')->{json}{pause} });
 }
 
 # --- the store goes away: no fence ---
@@ -41,7 +41,6 @@ like($err, qr/DETAIL:  A candidate must be named while the cluster is paused/, '
 $cluster->switch_to($standby);
 $cluster->wait_until_streaming;
 ($leader, $standby) = ($standby, $leader);
-ok(1, 'a switchover to a named member is carried out');
 
 # --- a standby that somebody promotes is left alone ---
 

@@ -24,9 +24,8 @@ $cluster->create_writes_table;
 my $writer = $cluster->writer;
 
 $three->start;
-$three->wait_for_log(qr/password authentication failed for user "replicator"/);
+$three->soon_logs('a wrong password is logged', qr/password authentication failed for user "replicator"/);
 $writer->wait_for_more(100);
-ok(1, 'a wrong password is told in the log');
 is($three->postmaster_pid, undef, 'the member does not get a server');
 is($cluster->leader, $one, 'the leader leads on');
 is($three->rest('/patroni')->{status}, 200, 'the member answers');
@@ -47,8 +46,7 @@ for my $node ($one, $two, $three)
 	$node->{config}{postgresql}{authentication}{replication}{password} = 'new one';
 	$node->reconfigure;
 }
-$cluster->wait_until_streaming;
-ok(1, 'a changed password is taken over by a reload');
+$cluster->wait_until_streaming;    # a changed password is taken over by a reload
 $writer->stop;
 is($cluster->lost_writes, 0, 'no acknowledged write is lost');
 unlike($_->log_text, qr{\Q$right\E|'new one'}, "$_->{name}: its log has no password") for $two, $three;

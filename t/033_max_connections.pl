@@ -43,8 +43,7 @@ sub switch_over
 # One that was put aside may find a server again, and would sleep there.
 sub collect { kill 'KILL', @clients; waitpid $_, 0 for @clients; @clients = (); }
 
-exhaust($leader);
-ok(1, 'no client can connect any more, not even a superuser');
+exhaust($leader);    # no client can connect any more, not even a superuser
 my $answer = $leader->rest('/patroni');
 is($answer->{json}{state}, 'running', 'the status is there all the same');
 ok($answer->{json}{xlog}{location}, 'with the position in the WAL');
@@ -60,8 +59,7 @@ $cluster->wait_until_failover_ready;
 $leader = $cluster->leader;
 exhaust($leader);
 $leader->kill9;
-my $new = $cluster->wait_for_leader(not => $leader);
-ok($new, 'a failover works');
+$cluster->wait_for_leader(not => $leader);    # a failover works
 collect();
 $leader->start;
 $cluster->wait_until_streaming;
@@ -70,8 +68,7 @@ $cluster->wait_until_streaming;
 my ($standby, $other) = $cluster->standbys;
 exhaust($standby);
 switch_over($other, $standby);
-$cluster->wait_for('the full standby leads', sub { ($cluster->leader // 0) == $standby
+$cluster->soon('a standby that is full of readers can be promoted', sub { ($cluster->leader // 0) == $standby
 	  && $standby->rest('/primary')->{status} == 200 });
-ok(1, 'a standby that is full of readers can be promoted');
 
 done_testing();

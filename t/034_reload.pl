@@ -81,15 +81,13 @@ $node->write_config;
 is($status, 0, '--validate finds nothing') or diag("$out$err");
 $node->reload;
 $node->wait_for_sql("SELECT setting = '5120' FROM pg_settings WHERE name = 'work_mem'");
-$cluster->wait_for('the tags are in the store', sub { ($cluster->key_json("members/$node->{name}") // {})->{tags}{nofailover} });
-ok(1, 'a good configuration is taken over');
+$cluster->soon('a good configuration is taken over', sub { ($cluster->key_json("members/$node->{name}") // {})->{tags}{nofailover} });
 is($node->postmaster_pid, $postmaster, 'without a restart');
 
 # pg_hba.conf, too.
 push @{ $node->{config}{postgresql}{pg_hba} }, 'host all all 192.0.2.0/24 reject';
 $node->reconfigure;
-$node->wait_for_sql("SELECT count(*) = 1 FROM pg_hba_file_rules WHERE address = '192.0.2.0'");
-ok(1, 'pg_hba rules are taken over');
+$node->soon_true('pg_hba rules are taken over', "SELECT count(*) = 1 FROM pg_hba_file_rules WHERE address = '192.0.2.0'");
 unlike($node->log_text, qr/skipping missing configuration file/, 'the server misses no file');
 
 # The server is started with our library added to this list, so no restart makes it match the file.

@@ -80,8 +80,7 @@ for my $mode ('on', 'quorum', 'off')
 
 ($status, $out, $err) = $cluster->patronictl('edit-config', $scope, '--force', '-p', 'work_mem=6MB');
 is($status, 0, 'patronictl edit-config') or diag("$out\n$err");
-$_->wait_for_sql("SELECT setting = '6144' FROM pg_settings WHERE name = 'work_mem'") for $cluster->nodes;
-ok(1, 'every member takes it over');
+$_->soon_true('every member takes it over', "SELECT setting = '6144' FROM pg_settings WHERE name = 'work_mem'") for $cluster->nodes;
 ($status, $out) = $cluster->patronictl('show-config', $scope);
 like($out, qr/work_mem: 6MB/, 'patronictl show-config');
 ($status, $out) = $cluster->patronictl('history', $scope, '-f', 'json');
@@ -93,7 +92,6 @@ $candidate->sql("SELECT patroni.switchover('$leader->{name}', now() + interval '
 ($status, $out) = $cluster->patronictl('list');
 like($out, qr/Switchover scheduled at: .*from: $candidate->{name}.*to: $leader->{name}/s, 'patronictl list shows a scheduled switchover');
 ($status, $out, $err) = $cluster->patronictl('flush', $scope, 'switchover', '--force');
-$cluster->wait_for('it is forgotten', sub { !($cluster->key_json('failover') // {})->{scheduled_at} });
-ok(1, 'patronictl flush switchover');
+$cluster->soon('patronictl flush switchover', sub { !($cluster->key_json('failover') // {})->{scheduled_at} });
 
 done_testing();

@@ -28,8 +28,7 @@ $cluster->wait_for('all know of it', sub {
 # Taken away.
 is($three->stop, 0, 'a member that is told to stop does so');
 $cluster->wait_for('the store has forgotten it', sub { !defined $cluster->key('members/node3') });
-$one->wait_for_sql('SELECT count(*) = 2 FROM patroni.member');
-ok(1, 'the members are two');
+$one->soon_true('the members are two', 'SELECT count(*) = 2 FROM patroni.member');
 
 # Back with its old data, and as a new one with none.
 my $offset = $three->log_size;
@@ -40,21 +39,18 @@ is($three->stop, 0, 'once more');
 PatroniCluster::remove_tree($three->{data_directory});
 $three->start;
 $cluster->wait_until_streaming;
-$cluster->wait_until_replayed;
-ok(1, 'without data it copies again');
+$cluster->wait_until_replayed;    # without data it copies again
 
 # Two at the same time.
 my @more = map { $cluster->add_node($_) } qw(node4 node5);
 $_->start for @more;
 $cluster->wait_until_streaming;
 $cluster->wait_until_replayed;
-$one->wait_for_sql('SELECT count(*) = 5 FROM patroni.member');
-ok(1, 'two more at the same time');
+$one->soon_true('two more at the same time', 'SELECT count(*) = 5 FROM patroni.member');
 $cluster->wait_until_published;
 my $old = $cluster->leader;
 $cluster->switch_to($more[1]);
-$cluster->wait_until_streaming;
-ok(1, 'a new member can lead, and the other four follow it');
+$cluster->wait_until_streaming;    # a new member can lead, and the other four follow it
 
 # Nothing keeps WAL for one that is gone for longer than member_slots_ttl.
 $more[0]->stop;

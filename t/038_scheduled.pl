@@ -31,8 +31,7 @@ my $late = time - $when_s;
 cmp_ok($late, '>', 0, 'it does not happen before its time');
 measured(sprintf('a scheduled switchover is over %.2f s after its time', $late));
 $cluster->wait_until_streaming;
-ok($cluster->wait_for('it is not shown any more', sub { my $json = $leader->rest('/cluster')->{json}; $json && !$json->{scheduled_switchover} }),
-	'afterwards nothing is scheduled');
+$cluster->soon('afterwards nothing is scheduled', sub { my $json = $leader->rest('/cluster')->{json}; $json && !$json->{scheduled_switchover} });
 
 # Forgotten: by whoever empties the key, as Patroni's tools do.
 $standby->sql("SELECT patroni.switchover('node1', now() + interval '6 s')");
@@ -46,8 +45,7 @@ $when = $standby->sql("SELECT now() + interval '6 s'");
 $standby->sql("SELECT patroni.switchover('node1', '$when')");
 $standby->kill9_part('supervisor');
 $standby->start;
-$cluster->wait_for_leader(is => $leader);
-ok(1, 'a schedule survives a new supervisor');
+$cluster->wait_for_leader(is => $leader);    # a schedule survives a new supervisor
 
 $writer->stop;
 is($cluster->lost_writes, 0, 'no acknowledged write is lost');

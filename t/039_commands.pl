@@ -37,8 +37,7 @@ $before = $leader->sql('SELECT pg_postmaster_start_time()');
 $leader->try_sql('SELECT patroni.restart()');
 $leader->wait_for_sql("SELECT pg_postmaster_start_time() > '$before' AND NOT pg_is_in_recovery()");
 $cluster->wait_for_leader(is => $leader);
-$cluster->settle;
-ok(1, 'the leader restarts itself, and leads');
+$cluster->settle;    # the leader restarts itself, and leads
 
 my ($status, $out, $err) = $leader->try_sql("SELECT patroni.restart('nobody')");
 like($err, qr/There is no member "nobody"/, 'nobody cannot be restarted');
@@ -71,13 +70,11 @@ $cluster->wait_for('no member waits any more', sub {
 $two->{config}{postgresql}{parameters} = { work_mem => '7MB' };
 $two->write_config;
 $leader->sql("SELECT patroni.reload('$two->{name}')");
-$two->wait_for_sql("SELECT setting = '7168' FROM pg_settings WHERE name = 'work_mem'");
-ok(1, 'another member reads its configuration again');
+$two->soon_true('another member reads its configuration again', "SELECT setting = '7168' FROM pg_settings WHERE name = 'work_mem'");
 $leader->{config}{postgresql}{parameters} = { work_mem => '8MB' };
 $leader->write_config;
 $leader->sql('SELECT patroni.reload()');
-$leader->wait_for_sql("SELECT setting = '8192' FROM pg_settings WHERE name = 'work_mem'");
-ok(1, 'so does the own one');
+$leader->soon_true('so does the own one', "SELECT setting = '8192' FROM pg_settings WHERE name = 'work_mem'");
 
 # --- while the supervisor has control ---
 
@@ -114,13 +111,11 @@ PatroniCluster::spew("$three->{data_directory}/global/old", '');
 $leader->sql("SELECT patroni.reinitialize('$three->{name}')");
 $cluster->wait_for("the old data of $three->{name} is gone", sub { !-e "$three->{data_directory}/global/old" });
 $cluster->wait_until_streaming;
-$cluster->wait_until_replayed;
-ok(1, 'a standby is copied anew');
+$cluster->wait_until_replayed;    # a standby is copied anew
 PatroniCluster::spew("$three->{data_directory}/global/old", '');
 $three->try_sql("SELECT patroni.reinitialize('$three->{name}')");
 $cluster->wait_for("the old data of $three->{name} is gone", sub { !-e "$three->{data_directory}/global/old" });
-$cluster->wait_until_streaming;
-ok(1, 'also when it asks for that itself');
+$cluster->wait_until_streaming;    # also when it asks for that itself
 ($status, undef, $err) = $leader->try_sql("SELECT patroni.reinitialize('$leader->{name}')");
 like($err, qr/the member is the leader/i, 'the leader is not reinitialized');
 my $postmaster = $leader->postmaster_pid;

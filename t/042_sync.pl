@@ -100,11 +100,10 @@ my ($sync_name) = split /,/, $cluster->key_json('sync')->{sync_standby};
 $cluster->is_soon(sub { names($leader) }, $sync_name, 'commits wait for the member that the key names');
 $cluster->is_soon(sub { $leader->sql("SELECT application_name FROM pg_stat_replication WHERE sync_state = 'sync'") },
 	$sync_name, 'and the server knows it as synchronous');
-$cluster->wait_for('patroni.synchronous says so', sub {
+$cluster->soon('patroni.synchronous says so', sub {
 	$leader->sql('SELECT mode, leader, quorum, standbys, names, is_in_force, next_step FROM patroni.synchronous')
 	  eq "on|$leader->{name}|0|{$sync_name}|$sync_name|t|none";
 });
-ok(1, 'patroni.synchronous says so');
 my $list = ($cluster->patronictl('list'))[1];
 like($list, qr/\| $sync_name +\|[^|]*\| Sync Standby \|/, 'patronictl shows a Sync Standby') or diag($list);
 is(scalar(() = $list =~ /Sync Standby/g), 1, 'one of them');
@@ -184,7 +183,7 @@ for my $mode (qw(on quorum strict))
 	my $old;
 	my ($candidate) = split /,/, $cluster->key_json('sync')->{sync_standby};
 	$begin_us = PatroniCluster::now_us();
-	ok($cluster->switch_to($cluster->node($candidate)), "$mode: a planned switchover");
+	$cluster->switch_to($cluster->node($candidate));    # a planned switchover
 	$writer->wait_for_acks(20, from => $cluster->node($candidate), after_us => $begin_us);
 	measured(sprintf('%s: planned switchover, no writes for %.0f ms', $mode, $writer->longest_gap($begin_us)));
 	wait_until_synchronous($mode);
@@ -194,7 +193,7 @@ for my $mode (qw(on quorum strict))
 	$begin_us = PatroniCluster::now_us();
 	$old->kill9_part('postmaster');
 	$writer->wait_for_acks(20, after_us => $begin_us + 50_000);
-	ok($cluster->wait_for_leader, "$mode: the leader's postmaster is killed, writing goes on");
+	$cluster->wait_for_leader;    # the leader's postmaster is killed, writing goes on
 	measured(sprintf('%s: postmaster killed, no writes for %.0f ms', $mode, $writer->longest_gap($begin_us)));
 	$cluster->wait_until_streaming;
 	wait_until_synchronous($mode);
@@ -204,7 +203,6 @@ for my $mode (qw(on quorum strict))
 	$begin_us = PatroniCluster::now_us();
 	$old->kill9;
 	my $new = $cluster->wait_for_leader(not => $old);
-	ok($new, "$mode: the leader's node is killed, another one leads");
 	$writer->wait_for_acks(20, from => $new, after_us => $begin_us);
 	measured(sprintf('%s: node killed, no writes for %.0f ms', $mode, $writer->longest_gap($begin_us)));
 	is($cluster->lost_writes, 0, "$mode: nothing that was acknowledged is lost");
@@ -229,8 +227,7 @@ $leader = $cluster->leader;
 my @standbys = $cluster->standbys;
 $_->stop for @standbys;
 ok($writer->gets_nothing, 'strict: without a standby nothing is acknowledged');
-$leader->wait_for_sql("SELECT reason LIKE '%strict mode is on%' FROM patroni.synchronous");
-pass('and patroni.synchronous says why');
+$leader->soon_true('and patroni.synchronous says why', "SELECT reason LIKE '%strict mode is on%' FROM patroni.synchronous");
 
 # a receiver that is no member will not do
 my $archive = "$cluster->{base}/archive";
@@ -269,8 +266,8 @@ is($cluster->leader, $leader, 'and the leader is the same');
 my $offset = $async->log_size;
 my (undef, $answer) = $leader->try_sql("SELECT patroni.failover('$async->{name}')");
 like($answer, qr{bytes of WAL or more may be lost}, 'a failover to it: the answer warns') if $answer ne '';
-ok($cluster->wait_for_leader(is => $async), 'a failover to it is the decision of the operator');
-ok($async->wait_for_log(qr/bytes of WAL may be lost/, $offset), 'and the log warns of what may be lost');
+$cluster->wait_for_leader(is => $async);    # a failover to it is the decision of the operator
+$async->soon_logs('and the log warns of what may be lost', qr/bytes of WAL may be lost/, $offset);
 wait_until_synchronous('on');
 $cluster->wait_until_streaming;
 
@@ -289,16 +286,14 @@ for my $round (1 .. 2)
 		}
 		$writer->wait_for_more;
 	}
-}
-pass('the mode is changed while clients write');
+}    # the mode is changed while clients write
 
 # --- pause ---
 
 $cluster->leader->sql('SELECT patroni.pause()');
 ($sync_name) = split /,/, $cluster->key_json('sync')->{sync_standby};
 $cluster->node($sync_name)->kill9_part('postmaster');
-$writer->wait_for_more(100);
-pass('a paused cluster does not wait for a lost standby either');
+$writer->wait_for_more(100);    # a paused cluster does not wait for a lost standby either
 $cluster->leader->sql('SELECT patroni.resume()');
 $cluster->wait_until_streaming;
 wait_until_synchronous('on');

@@ -96,7 +96,7 @@ for my $part ('backend', 'postmaster')
 	}, every_ms => 5);
 	measured(sprintf('%s: clients get in %.2f s after the standbys are back', $part, (PatroniCluster::now_us() - $thaw_us) / 1e6));
 	is($out, '1', "$part: they see the commit");
-	ok($leader->wait_for_log(qr/LOG:  accepting client connections again/, $offset), "$part: the log says that it is over");
+	$leader->soon_logs("$part: the log says that it is over", qr/LOG:  accepting client connections again/, $offset);
 	$cluster->wait_until_streaming;
 	$cluster->wait_until_replayed;
 	is($_->sql("SELECT count(*) FROM writes WHERE id = $id"), '1', "$part: $_->{name} has it") for $cluster->standbys;
@@ -149,8 +149,8 @@ for my $part ('backend', 'postmaster')
 	is($answer, '1', 'given up: without strict mode clients get in, and see the commit');
 	is_deeply($cluster->key_json('sync'), { leader => $leader->{name}, quorum => 0, sync_standby => undef, data_ids => "$leader->{name}=" . $leader->data_id },
 		'given up: but nobody else may lead now');
-	ok($leader->wait_for_log(qr/accepting client connections again.*No synchronous standbys are configured any more/s, $offset),
-		'given up: the log says that it is over');
+	$leader->soon_logs('given up: the log says that it is over',
+		qr/accepting client connections again.*No synchronous standbys are configured any more/s, $offset);
 	$leader->kill9;
 	my %offset = map { $_->{name} => $_->log_size } @others;
 	$_->thaw for @others;

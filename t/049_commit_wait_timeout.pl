@@ -49,8 +49,7 @@ $leader->sql('SELECT pg_terminate_backend(pid) FROM pg_stat_replication');
 $leader->wait_for_sql('SELECT count(*) = 0 FROM pg_stat_replication');
 usleep(1_500_000);
 my $hangs = background('hangs', "INSERT INTO t VALUES ('hangs') RETURNING 'done';");
-$leader->wait_for_sql(waits('hangs'));
-ok(1, 'without the setting a commit waits, for however long');
+$leader->soon_true('without the setting a commit waits, for however long', waits('hangs'));
 
 # --- on ---
 
@@ -93,8 +92,7 @@ $early->{in} .= "COMMIT;\n\\q\n";
 $early->{psql}->finish;
 like($early->{err}, qr/ERROR:  55000: cannot commit: no synchronous standby is available/, 'a transaction that had begun is refused at its commit');
 is($leader->sql("SELECT count(*) FROM t WHERE what IN ('x', 'early')"), '0', 'nothing refused is there');
-$leader->wait_for_sql(waits('hangs'));
-ok(1, 'a commit that waited before goes on to wait');
+$leader->soon_true('a commit that waited before goes on to wait', waits('hangs'));
 
 # --- a standby is back ---
 
@@ -103,8 +101,7 @@ $cluster->wait_until_streaming;
 $hangs->{in} .= "\\q\n";
 $hangs->{psql}->finish;
 is($hangs->{out}, "done\n", 'it is confirmed when the standby is back');
-$cluster->wait_for('writes are taken again', sub { ($leader->try_sql("INSERT INTO t VALUES ('again')", timeout => 10))[0] == 0 });
-ok(1, 'and writes are taken');
+$cluster->soon('and writes are taken', sub { ($leader->try_sql("INSERT INTO t VALUES ('again')", timeout => 10))[0] == 0 });
 
 # --- the time counts ---
 
@@ -113,8 +110,7 @@ $standby->freeze('all');
 $leader->sql('SELECT pg_terminate_backend(pid) FROM pg_stat_replication');
 $leader->wait_for_sql('SELECT count(*) = 0 FROM pg_stat_replication');
 my $waits = background('waits', "INSERT INTO t VALUES ('waits') RETURNING 'done';");
-$leader->wait_for_sql(waits('waits'));
-ok(1, 'before the time is over commits wait');
+$leader->soon_true('before the time is over commits wait', waits('waits'));
 $standby->thaw;
 $cluster->wait_until_streaming;
 $waits->{in} .= "\\q\n";

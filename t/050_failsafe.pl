@@ -96,10 +96,8 @@ $cluster->freeze_etcd;
 $leader->wait_for_sql('SELECT NOT is_open FROM patroni.lease', timeout => $ttl + 90);
 my $last_us = (reverse $writer->acks)[0]{acked_us};
 cmp_ok($last_us - $begin_us, '<', $ttl * 1e6 + 1000 * BUSY_MS, 'with one member down the leader gives up within the ttl');
-$leader->wait_for_log(qr/failsafe mode cannot keep this member the primary: "$down->{name}" is unreachable/, $offset);
-ok(1, 'and the log says which member it was');
-$leader->wait_for_log(qr/the DCS is unreachable and the leader lease (?:may have|has) expired; "$down->{name}" is unreachable/, $offset);
-ok(1, 'so does the decision');
+$leader->soon_logs('and the log says which member it was', qr/failsafe mode cannot keep this member the primary: "$down->{name}" is unreachable/, $offset);
+$leader->soon_logs('so does the decision', qr/the DCS is unreachable and the leader lease (?:may have|has) expired; "$down->{name}" is unreachable/, $offset);
 measured(sprintf('one member down: the last write was acknowledged %.1f s after the store went, ttl %d',
 		($last_us - $begin_us) / 1e6, $ttl));
 $down->thaw;

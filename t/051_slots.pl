@@ -107,8 +107,7 @@ $subscriber->leader->sql("CREATE SUBSCRIPTION sub CONNECTION '$conninfo' PUBLICA
 
 my $writer = $cluster->writer;
 wait_for_consumer($writer);
-wait_until_safe();
-pass('a logical slot is made on the leader, and copied by the standbys without a restart');
+wait_until_safe();    # a logical slot is made on the leader, and copied by the standbys without a restart
 
 # --- what no standby has is kept from the consumer ---
 
@@ -157,7 +156,7 @@ for my $round (1 .. @events)
 	$cluster->wait_until_failover_ready;
 	wait_until_safe();
 	wait_for_consumer($writer);
-	pass("round $round: the consumer goes on after a $event");
+	note("round $round: the consumer continues after a $event");
 }
 
 $writer->stop;
@@ -211,8 +210,8 @@ is(slots_of($_), join("\n", sort 'archive', 'feed', 'sub', grep { $_ ne $standby
 my $offset = $leader->log_size;
 edit_config({ ignore_slots => [ { name => 'mine', type => 'physical' } ],
 	slots => { $goes_slot => { type => 'logical', database => 'postgres', plugin => 'test_decoding' } } });
-ok($leader->wait_for_log(qr/permanent logical slot "$goes_slot" has the name of the slot of member/, $offset),
-	'a permanent slot with the name of a member is refused, in the log');
+$leader->soon_logs('a permanent slot with the name of a member is refused, in the log',
+	qr/permanent logical slot "$goes_slot" has the name of the slot of member/, $offset);
 $leader->sql(q{SELECT pg_create_physical_replication_slot(name) FROM (VALUES ('mine'), ('stranger')) v (name)});
 $cluster->wait_for('a slot that belongs to nobody is dropped', sub { slots_of($leader) !~ /stranger/ });
 like(slots_of($leader), qr/^mine$/m, 'one that ignore_slots names stays');
@@ -224,9 +223,8 @@ $cluster->wait_for('the physical slot is everywhere', sub { slots_of($leader) =~
 my $begin = $leader->sql('SELECT pg_current_wal_lsn()');
 $leader->sql(q{INSERT INTO writes SELECT -g, 0 FROM generate_series(1, 1000) g; CHECKPOINT});
 $leader->sql(q{SELECT pg_replication_slot_advance('archive', pg_current_wal_lsn())});
-$cluster->wait_for('it moves on the standby when it moves on the leader',
+$cluster->soon('a physical slot moves on standbys',
 	sub { $standby->sql("SELECT restart_lsn > '$begin' FROM pg_replication_slots WHERE slot_name = 'archive'") eq 't' });
-pass('a physical slot moves on standbys');
 
 # --- a member that goes ---
 
@@ -236,8 +234,7 @@ $cluster->wait_for('its key is gone', sub { !defined $cluster->key("members/$goe
 like(slots_of($leader), qr/^$goes_slot$/m, 'the slot of a member that is gone stays for a while');
 $cluster->wait_for('the leader tells of it', sub { grep { $_ eq $goes_slot } @{ ($cluster->key_json('status') // {})->{retain_slots} // [] } });
 $cluster->wait_for('after member_slots_ttl it is dropped', sub { slots_of($leader) !~ /^$goes_slot$/m });
-$cluster->wait_for('on the other standby, too', sub { slots_of($standby) !~ /^$goes_slot$/m });
-pass('the slots of a member that is gone are dropped after member_slots_ttl');
+$cluster->soon('the slots of a member that is gone are dropped after member_slots_ttl', sub { slots_of($standby) !~ /^$goes_slot$/m });
 
 # --- a copy that is not safe ---
 
@@ -256,8 +253,8 @@ like(($leader->try_sql("SELECT patroni.switchover('$standby->{name}', timeout =>
 	qr/would lose replication slot "late"/, 'a switchover to the member with that copy is refused');
 $leader->try_sql("SELECT patroni.failover('$standby->{name}')");
 $cluster->wait_for_leader(is => $standby);
-ok($standby->wait_for_log(qr/logical slot "late" was not copied here .*it is not recreated/, $offset),
-	'the log says that consumers of the slot have to be looked after');
+$standby->soon_logs('the log says that consumers of the slot have to be looked after',
+	qr/logical slot "late" was not copied here .*it is not recreated/, $offset);
 is(slots_of($standby) =~ /late/ ? 1 : 0, 0, 'nobody can use it, and it is not made anew with a gap');
 $standby->sql(q{SELECT pg_create_logical_replication_slot('late', 'test_decoding')});
 $cluster->wait_for('made by a person it is kept', sub { slot($standby, 'late', 'is_safe') eq 't' });

@@ -89,7 +89,7 @@ for my $mode (split / /, $ENV{SYNC_MODES} // 'on quorum-strict')
 		$sync->kill9;
 		ok($writer->gets_nothing, "$mode: without a standby nothing is acknowledged");
 		$cluster->wait_for('the view says why', sub { report($leader) =~ /blocking commits until a synchronous standby connects: strict mode is on/ });
-		ok($leader->wait_for_log(qr/blocking commits until a synchronous standby connects: strict mode is on/), "$mode: and the log says why, as the view does");
+		$leader->soon_logs("$mode: and the log says why, as the view does", qr/blocking commits until a synchronous standby connects: strict mode is on/);
 	}
 	else
 	{
@@ -98,15 +98,14 @@ for my $mode (split / /, $ENV{SYNC_MODES} // 'on quorum-strict')
 		measured(sprintf '%s: all standbys killed, no writes for %.0f ms', $mode, $writer->longest_gap($begin_us, PatroniCluster::now_us()));
 		is_deeply($cluster->key_json('sync'), { leader => $leader->{name}, quorum => 0, sync_standby => undef, data_ids => "$leader->{name}=" . $leader->data_id },
 			"$mode: without a standby the leader goes on alone, and alone may lead");
-		ok($cluster->wait_for('the view says why', sub { report($leader) =~ /no standby can be synchronous/ }), "$mode: and the view says why");
+		$cluster->soon("$mode: and the view says why", qr/no standby can be synchronous/, sub { report($leader) });
 	}
 	my %offset = map { $_->{name} => $_->log_size } @standbys;
 	$leader->kill9;
 	$_->start for @standbys;
 	if ($is_strict)
 	{
-		$new = $cluster->wait_for_leader(not => $leader);
-		ok($new, "$mode: the leader is lost as well: a standby that has everything leads");
+		$new = $cluster->wait_for_leader(not => $leader);    # the leader is lost as well: a standby that has everything leads
 		$leader->start;
 	}
 	else
@@ -118,13 +117,13 @@ for my $mode (split / /, $ENV{SYNC_MODES} // 'on quorum-strict')
 			$cluster->is_soon(sub { $node->sql("SELECT is_eligible, reason FROM patroni.explain() WHERE member = '$leader->{name}'") },
 				'f|is not running, but is listed in the /sync key: it may have acknowledged commits that others lack',
 				"$mode: $node->{name} explains who is waited for") if !defined $cluster->key("members/$leader->{name}");
-			ok($node->wait_for_sql("SELECT bool_or(reason LIKE '%is not a synchronous standby%') FROM patroni.explain() WHERE member = '$node->{name}'"),
-				"$mode: $node->{name} does not lead, and explains why");
+			$node->soon_true("$mode: $node->{name} does not lead, and explains why",
+				"SELECT bool_or(reason LIKE '%is not a synchronous standby%') FROM patroni.explain() WHERE member = '$node->{name}'");
 		}
 		usleep($ttl_ms * 1000);
 		is($cluster->leader, undef, "$mode: the leader is lost as well: nobody takes over");
 		$leader->start;
-		ok($cluster->wait_for_leader(is => $leader), "$mode: until it is back");
+		$cluster->wait_for_leader(is => $leader);    # until it is back
 	}
 	settle("$mode: all standbys were lost");
 
@@ -238,8 +237,7 @@ for my $tags ({ nosync => JSON::PP::true }, { sync_priority => 0 })
 	$cluster->wait_for("$word: the other standby is synchronous", sub {
 		($cluster->key_json('sync')->{sync_standby} // '') eq $other->{name};
 	});
-	$writer->wait_for_more;
-	pass("$word: the other standby is synchronous");
+	$writer->wait_for_more;    # the other standby is synchronous
 	$sync->{config}{tags} = {};
 	$sync->reconfigure;
 }
@@ -252,8 +250,7 @@ for my $tags ({ nosync => JSON::PP::true }, { sync_priority => 0 })
 	$cluster->wait_for('sync_priority: the one with more is synchronous', sub {
 		($cluster->key_json('sync')->{sync_standby} // '') eq $other->{name};
 	});
-	$writer->wait_for_more;
-	pass('sync_priority: the one with more is synchronous');
+	$writer->wait_for_more;    # sync_priority: the one with more is synchronous
 	$other->{config}{tags} = {};
 	$other->reconfigure;
 }
@@ -272,8 +269,7 @@ for my $tags ({ nosync => JSON::PP::true }, { sync_priority => 0 })
 	$cluster->wait_for('maximum_lag_on_syncnode: the other standby is synchronous', sub {
 		($cluster->key_json('sync')->{sync_standby} // '') eq $other->{name};
 	}, or_undef => 1);
-	$writer->wait_for_more;
-	pass('maximum_lag_on_syncnode: a standby that lags is replaced');
+	$writer->wait_for_more;    # maximum_lag_on_syncnode: a standby that lags is replaced
 	kill 'CONT', $receiver;
 	$cluster->edit_config({ maximum_lag_on_syncnode => -1 });
 }

@@ -35,7 +35,7 @@ for my $node ($leader, $standby)
 	is(call($node, 'POST', '/restart'), '200 restarted successfully', "$node->{name} is restarted");
 	isnt($node->postmaster_pid, $old, 'it is another server');
 	measured(sprintf('restart of %s: %.2f s', $node->{name}, time - $begin));
-	ok($node->wait_for_sql('SELECT true'), 'and takes clients');
+	$node->soon_true('and takes clients', 'SELECT true');
 	$cluster->wait_until_streaming;
 }
 is($cluster->leader, $leader, 'the leader is the same');
@@ -100,8 +100,7 @@ is(call($standby, 'POST', '/reinitialize', { from_leader => JSON::PP::true }), '
 $cluster->wait_for('it has a new data directory',
 	sub { !-e $left_behind && -e "$standby->{data_directory}/PG_VERSION" });
 $cluster->wait_until_streaming;
-$standby->wait_for_sql('SELECT x = 1 FROM kept');
-ok(1, 'and has everything');
+$standby->soon_true('and has everything', 'SELECT x = 1 FROM kept');
 SKIP:
 {
 	skip 'patronictl is not installed', 1 if system('patronictl version > /dev/null 2>&1') != 0;

@@ -83,7 +83,6 @@ $cluster->wait_until_streaming;
 # Who is best is found out over TLS.
 $leader->kill9;
 my $next = $cluster->wait_for_leader(not => $leader);
-ok($next, 'a failover');
 $leader->start;
 $cluster->wait_until_streaming;
 

@@ -292,8 +292,7 @@ END
 # --- again and again ---
 
 $cluster->run_beside('again', [ $ours, '-c', ($cluster->nodes)[0]{yaml}, 'list', '-w', '0.3' ]);
-ok($cluster->wait_for('a third list', sub { (() = PatroniCluster::slurp($cluster->log_beside('again')) =~ /^\+ Cluster/mg) > 2 }),
-	'list -w: repeats');
+$cluster->soon('list -w: repeats', sub { (() = PatroniCluster::slurp($cluster->log_beside('again')) =~ /^\+ Cluster/mg) > 2 });
 $cluster->stop_beside('again');
 
 # --- completion of the shell ---

@@ -49,7 +49,7 @@ $cluster->ctl_prints('to a member', qr/^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d\.\d{5} Su
 $cluster->wait_for_leader(is => $candidate);
 $cluster->wait_until_streaming;
 $cluster->wait_for('the history is in the store', sub { @{ $cluster->key_json('history') // [] } });
-($status, $out, $err) = $cluster->ctl_prints('shows the end of timeline 1', qr/^\|  1 \|\s+\d+ \| no recovery target specified \|/m, 'history');
+$cluster->ctl_prints('shows the end of timeline 1', qr/^\|  1 \|\s+\d+ \| no recovery target specified \|/m, 'history');
 $cluster->wait_for('all could lead', sub {
 	my ($status, $out) = $cluster->patroni_ctl('explain');
 
@@ -85,8 +85,7 @@ unlike($out . $err, qr/\Q$candidate->{passwords}{superuser}\E/, 'and is not show
 
 $cluster->ctl_prints('shows what changes', qr/^-    work_mem: 5MB\n\+    work_mem: 7MB\n(.*\n)*Configuration changed$/m,
 	'edit-config', '-p', 'work_mem=7MB', '--force');
-$_->wait_for_sql("SELECT setting = '7168' FROM pg_settings WHERE name = 'work_mem'") for $cluster->nodes;
-ok(1, 'every member takes it over');
+$_->soon_true('every member takes it over', "SELECT setting = '7168' FROM pg_settings WHERE name = 'work_mem'") for $cluster->nodes;
 $cluster->ctl_prints('asks', qr/Apply these changes\? \[y\/N\]: Configuration changed$/, { input => "y\n" }, 'edit-config', '-s', 'check_timeline=on');
 is(JSON::PP::encode_json([ $cluster->key_json('config')->{check_timeline} ]), '[true]', 'and writes');
 $cluster->ctl_prints('by an editor', qr/^\+check_timeline: false$/m,

@@ -43,10 +43,9 @@ sub is_checked
 {
 	my ($primary, $standby) = @_;
 
-	$cluster->wait_for('health checks find both', sub {
+	$cluster->soon('health checks', sub {
 		$primary->rest('/primary')->{status} == 200 && $standby->rest('/replica')->{status} == 200;
 	});
-	ok(1, 'health checks');
 }
 
 # --- our member joins a cluster that Patroni made ---
@@ -55,13 +54,11 @@ $cluster->start_etcd;
 $theirs->start(program => 'patroni');
 $cluster->wait_for_leader;
 $ours->start;
-$cluster->wait_until_published;
-ok(1, 'ours copies a Patroni leader and streams from it');
+$cluster->wait_until_published;    # ours copies a Patroni leader and streams from it
 $cluster->create_writes_table;
 my $writer = $cluster->writer;
 is($cluster->key('leader'), $theirs->{name}, 'Patroni leads');
-$theirs->wait_for_sql("SELECT active FROM pg_replication_slots WHERE slot_name = '$ours->{name}'");
-ok(1, 'ours uses the slot that Patroni made');
+$theirs->soon_true('ours uses the slot that Patroni made', "SELECT active FROM pg_replication_slots WHERE slot_name = '$ours->{name}'");
 $cluster->is_shown_alike('list', '-f', 'tsv');
 $cluster->is_shown_alike('topology');
 is_checked($theirs, $ours);
@@ -111,8 +108,7 @@ sub change_configuration
 	$edit->('edit-config', $scope, '--force', '-p', "work_mem=${value}kB", '-p', "max_connections=$value");
 	is($status, 0, "$what: the configuration is changed") or seen;
 	$_->wait_for_sql("SELECT setting = '$value' FROM pg_settings WHERE name = 'work_mem'") for $theirs, $ours;
-	$cluster->wait_for("$what: a restart is pending on both", sub { pending() eq "$theirs->{name},$ours->{name}" });
-	ok(1, "$what: a restart is pending on both");
+	$cluster->soon("$what: a restart is pending on both", sub { pending() eq "$theirs->{name},$ours->{name}" });
 	$cluster->is_shown_alike('list', '-f', 'tsv') if $leader == $theirs;
 	# the standby first, as a larger value asks for
 	for my $node ($standby, $leader)
@@ -156,13 +152,11 @@ sub pause_and_resume
 
 	$pause->('pause', $scope, '--wait');
 	like($out, $waited, "$what: paused") or seen;
-	$cluster->wait_for('both say so', sub { 2 == grep { member($_)->{pause} } $theirs, $ours });
-	ok(1, 'and both say so in their keys');
+	$cluster->soon('and both say so in their keys', sub { 2 == grep { member($_)->{pause} } $theirs, $ours });
 	# without its key the primary stays one, and takes it again
 	$cluster->delete_key('leader');
 	$cluster->wait_for('the key is there again', sub { ($cluster->key('leader') // '') eq $leader->{name} });
-	$writer->wait_for_acks(20, after_us => PatroniCluster::now_us(), from => $leader);
-	ok(1, "$what: without its key the primary stays one");
+	$writer->wait_for_acks(20, after_us => PatroniCluster::now_us(), from => $leader);    # without its key the primary stays one
 	$resume->('resume', $scope, '--wait');
 	like($out, $waited, "$what: resumed") or seen;
 	$cluster->wait_for('both say so', sub { !grep { member($_)->{pause} } $theirs, $ours });
@@ -231,8 +225,7 @@ sub reinitialize
 	PatroniCluster::spew("$node->{data_directory}/global/marker", '');
 	$program->('reinit', $scope, $node->{name}, '--force', '--wait');
 	like($out, qr/Reinitialize is completed on: $node->{name}/, "reinitialize $name{$node->{name}}") or seen;
-	$cluster->wait_for('its data directory is another one', sub { !-e "$node->{data_directory}/global/marker" });
-	ok(1, 'its data directory is another one');
+	$cluster->soon('its data directory is another one', sub { !-e "$node->{data_directory}/global/marker" });
 	$cluster->wait_until_published;
 }
 

@@ -125,8 +125,7 @@ move($second, 'ours');
 switch_to($second, 'patronictl');
 move($first, 'ours');
 $cluster->leader->sql('CREATE EXTENSION patroni_bgw');
-$cluster->leader->wait_for_sql("SELECT count(*) = 3 FROM patroni.member WHERE state IN ('running', 'streaming')");
-ok(1, 'the views show three members');
+$cluster->leader->soon_true('the views show three members', "SELECT count(*) = 3 FROM patroni.member WHERE state IN ('running', 'streaming')");
 my ($status, $out);
 $cluster->wait_for('patroni_ctl reaches all', sub {
 	($status, $out) = $cluster->patroni_ctl('version', $scope);

@@ -190,10 +190,9 @@ is($cluster->lost_writes, 0, 'no acknowledged write is lost');
 my ($tagged, $other) = $cluster->standbys;
 $tagged->{config}{tags} = { noloadbalance => JSON::PP::true };
 $tagged->reconfigure;
-$cluster->wait_for('a member that is tagged noloadbalance gets no clients', sub {
+$cluster->soon('a member that is tagged noloadbalance gets no clients', sub {
 	up()->{replicas} eq $other->{name};
 }, every_ms => 100);
-ok(1, 'a member that is tagged noloadbalance gets no clients');
 
 $log .= join "\n", grep { !m{/$second->{name} } } split /\n/, PatroniCluster::slurp($cluster->log_beside('haproxy'), $log_size);
 unlike($log, qr/invalid response|protocol error/i, 'haproxy understood every answer');

@@ -125,8 +125,7 @@ wait_for_query('and all members tell how long that took', 'patroni_last_switchov
 
 for my $panel (@{ JSON::PP::decode_json(PatroniCluster::slurp('examples/grafana.json'))->{panels} })
 {
-	ok($cluster->wait_for($panel->{title}, sub { scalar %{ query($panel->{targets}[0]{expr} =~ s/\$scope/$cluster->{scope}/gr) } }, every_ms => 200),
-		"the dashboard has values for \"$panel->{title}\"");
+	$cluster->soon("the dashboard has values for \"$panel->{title}\"", sub { scalar %{ query($panel->{targets}[0]{expr} =~ s/\$scope/$cluster->{scope}/gr) } }, every_ms => 200);
 }
 my @series = grep { $_ ne 'patroni_cluster_health_reason' } map { /patroni_\w+/g } $rules =~ /expr: .*/g;
 $cluster->is_soon(sub { join ' ', grep { !%{ query($_) } } @series }, '', 'all series of the alerts exist');

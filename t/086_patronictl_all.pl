@@ -69,8 +69,7 @@ patronictl_prints('a table', qr/^\| a \| b \|$/m, \%as, 'query', $scope, '-m', $
 PatroniCluster::spew("$cluster->{base}/patch.yml", "postgresql:\n  parameters:\n    work_mem: 9MB\n    max_connections: 130\n");
 patronictl_prints('a file', qr/^\+    work_mem: 9MB$/m, 'edit-config', $scope, '--apply', "$cluster->{base}/patch.yml", '--force');
 like($out, qr/Configuration changed/, 'edit-config: says so');
-$_->wait_for_sql("SELECT setting = '9216' FROM pg_settings WHERE name = 'work_mem'") for $cluster->nodes;
-ok(1, 'and every member takes it over');
+$_->soon_true('and every member takes it over', "SELECT setting = '9216' FROM pg_settings WHERE name = 'work_mem'") for $cluster->nodes;
 patronictl_prints('shows it', qr/^    max_connections: 130$/m, 'show-config', $scope);
 ($status, $out, $err) = $cluster->patronictl({ input => "n\n" }, 'edit-config', $scope, '-s', 'ttl=40');
 is($cluster->key_json('config')->{ttl}, 30, 'edit-config: who says no changes nothing');
@@ -155,8 +154,7 @@ $cluster->wait_until_streaming;
 PatroniCluster::spew("$standby->{data_directory}/global/left_behind", '');
 patronictl_prints('waits', qr/^Success: reinitialize for member \Q$standby->{name}\E\nWaiting for reinitialize to complete on: \Q$standby->{name}\E\nReinitialize is completed on: \Q$standby->{name}\E$/m,
 	'reinit', $scope, $standby->{name}, '--force', '--wait');
-$cluster->wait_for('the data directory is a new one', sub { !-e "$standby->{data_directory}/global/left_behind" });
-ok(1, 'reinit: the data directory is a new one');
+$cluster->soon('reinit: the data directory is a new one', sub { !-e "$standby->{data_directory}/global/left_behind" });
 $cluster->wait_until_streaming;
 
 # --- the end of the cluster ---

@@ -203,10 +203,9 @@ is(PatroniCluster::slurp("$one->{data_directory}/postgresql.base.conf"), $own{no
 like(PatroniCluster::slurp("$one->{data_directory}/pg_hba.conf"), qr/overwritten by Patroni/, 'pg_hba.conf is that of the file');
 like(PatroniCluster::slurp("$one->{data_directory}/pg_hba.conf.before_patroni"), qr/^# written by hand/, 'the old one is kept');
 $one->sql('CREATE EXTENSION patroni_bgw');
-$one->wait_for_sql("SELECT role = 'leader' FROM patroni.member WHERE name = 'node1'");
-ok(1, 'the views are there');
-$two->wait_for_sql("SELECT status = 'streaming' AND received_tli = 2 AND slot_name = 'left_hand' FROM pg_stat_wal_receiver");
-ok(1, 'the old standby goes on streaming by its slot, on the new timeline');
+$one->soon_true('the views are there', "SELECT role = 'leader' FROM patroni.member WHERE name = 'node1'");
+$two->soon_true('the old standby goes on streaming by its slot, on the new timeline',
+	"SELECT status = 'streaming' AND received_tli = 2 AND slot_name = 'left_hand' FROM pg_stat_wal_receiver");
 
 # --- the standby ---
 
@@ -225,15 +224,12 @@ like(PatroniCluster::slurp(conf($two, 'pg_hba.conf')), qr/^# written by hand/, '
 unlike(PatroniCluster::slurp($_), qr/\Q$repl_password\E/, "the password is not in $_")
   for conf($two, 'postgresql.conf'), "$two->{data_directory}/postgresql.auto.conf";
 unlike($_->log_text, qr/copying from|pg_basebackup/, "$_->{name}: nothing was copied") for $one, $two;
-$one->wait_for_sql("SELECT active FROM pg_replication_slots WHERE slot_name = 'node2'");
-ok(1, 'it has a slot of its own');
+$one->soon_true('it has a slot of its own', "SELECT active FROM pg_replication_slots WHERE slot_name = 'node2'");
 ($status, $out, $err) = $cluster->patroni_ctl('edit-config', $cluster->{scope}, '--force', '-s', 'ignore_slots=null');
 is($status, 0, 'the old slot is not needed any more') or diag("$out$err");
-$one->wait_for_sql("SELECT count(*) = 0 FROM pg_replication_slots WHERE slot_name = 'left_hand'");
-ok(1, 'it is dropped');
+$one->soon_true('it is dropped', "SELECT count(*) = 0 FROM pg_replication_slots WHERE slot_name = 'left_hand'");
 $cluster->switch_to($two);
-$cluster->wait_until_streaming(nodes => [ $one, $two ]);
-ok(1, 'a switchover works');
+$cluster->wait_until_streaming(nodes => [ $one, $two ]);    # a switchover works
 
 # --- what is refused ---
 
@@ -318,7 +314,6 @@ $cluster->wait_for_leader(is => $two);
 is($two->sql('SELECT count(*) FROM writes WHERE id = 1'), '1', 'a primary that was not shut down cleanly recovers first');
 $one->start;
 $cluster->wait_until_streaming(nodes => [ $one, $two ]);
-$two->wait_for_sql("SELECT active FROM pg_replication_slots WHERE slot_name = 'node1'");
-ok(1, 'the pair is a cluster again');
+$two->soon_true('the pair is a cluster again', "SELECT active FROM pg_replication_slots WHERE slot_name = 'node1'");
 
 done_testing();

@@ -59,8 +59,7 @@ sub is_replaced
 	cmp_ok($took_ms, '<', 1000 * (BUDGET + TTL) + SLOW_MS, "$what: another member takes writes within the budget and ttl");
 	measured(sprintf('%s: the first write of another member came after %.2f s', $what, $took_ms / 1000));
 
-	$old->wait_for_log($reason, $offset);
-	ok(1, "$what: its log says why");
+	$old->soon_logs("$what: its log says why", $reason, $offset);
 	$cluster->wait_for("$what: it gives the lease away for it", sub {
 		($why) = $old->log_text($offset) =~ /(this server is stalled, and another member.*) \[Rule "hangs-replaced"/;
 	}, or_undef => 1);
@@ -68,10 +67,9 @@ sub is_replaced
 	measured("$what: " . ($why // 'nothing was said'));
 	if ($is_lasting)
 	{
-		$cluster->wait_for("$what: the new leader knows why", sub {
+		$cluster->soon("$what: the new leader knows why, too", sub {
 			$new->sql("SELECT string_agg(reason, '; ') FROM patroni.explain() WHERE member = '$old->{name}'") =~ $reason;
 		});
-		ok(1, "$what: the new leader knows why, too");
 	}
 	$release->($old);
 	$cluster->wait_until_failover_ready;

@@ -49,15 +49,13 @@ sub is_replaced
 	$old->wait_for_log($reason, $offset);
 	measured(sprintf('%s: the first write of another member came after %.2f s', $what, $took_ms / 1000));
 	measured("$what: $1") if $old->log_text($offset) =~ /(this server is stalled, and another.*)/;
-	$cluster->wait_for("$what: the old one is no primary for a load balancer", sub { $old->rest('/primary')->{status} != 200 });
-	ok(1, "$what: the old one is no primary for a load balancer");
+	$cluster->soon("$what: the old one is no primary for a load balancer", sub { $old->rest('/primary')->{status} != 200 });
 	# a server that stops makes room: then the next probe goes well
 	return finish($what, $pinned, $first) unless $is_lasting;
 	$cluster->wait_for("$what: its status says why", sub { ($old->rest('/patroni')->{json}{hang} // '') =~ $reason });
-	$cluster->wait_for("$what: the other member knows why", sub {
+	$cluster->soon("$what: its status says why, and the other member knows it", sub {
 		$new->sql("SELECT string_agg(reason, '; ') FROM patroni.explain() WHERE member = '$old->{name}'") =~ $reason;
 	});
-	ok(1, "$what: its status says why, and the other member knows it");
 	return finish($what, $pinned, $first);
 }
 

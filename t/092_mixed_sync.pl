@@ -99,10 +99,9 @@ sub nosync_is_heeded
 	my $standby = other($leader);
 
 	nosync($standby, JSON::PP::true);
-	$cluster->wait_for("$kind{$leader->{name}} leads: nosync", sub {
+	$cluster->soon("$kind{$leader->{name}} leads: a member tagged nosync is not chosen", sub {
 		!(($cluster->key_json('sync') // {})->{sync_standby}) && $leader->sql('SHOW synchronous_standby_names') eq '';
 	});
-	ok(1, "$kind{$leader->{name}} leads: a member tagged nosync is not chosen");
 	nosync($standby, JSON::PP::false);
 	sync_is($leader, "$kind{$leader->{name}} leads without the tag");
 }
@@ -169,10 +168,9 @@ sub outage
 	my $begin_us = PatroniCluster::now_us();
 	$cluster->stop_etcd;
 	$writer->wait_for_acks(20, after_us => $begin_us + $ttl * 1.3e6);
-	$cluster->wait_for("$what: failsafe mode is active on both", sub {
+	$cluster->soon("$what: without the store failsafe mode is active on both", sub {
 		2 == grep { $_->rest('/patroni')->{json}{failsafe_mode_is_active} } $leader, $standby;
 	});
-	ok(1, "$what: without the store failsafe mode is active on both");
 	$cluster->start_etcd;
 	$cluster->wait_for("$what: the leader has its key", sub { ($cluster->key('leader') // '') eq $leader->{name} });
 	$cluster->wait_for("$what: failsafe mode is over", sub {

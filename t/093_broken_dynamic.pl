@@ -17,9 +17,9 @@ my $good = $cluster->key_json('config');
 my %offset = map { $_->{name} => $_->log_size } $one, $two;
 
 $cluster->edit_config({ ttl => 'abc' });
-$_->wait_for_log(qr/ignoring invalid setting "ttl" in the dynamic configuration\n.*ttl: "abc" is not an integer; the previous value/, $offset{ $_->{name} })
+$_->soon_logs('members say why they do not use it',
+	qr/ignoring invalid setting "ttl" in the dynamic configuration\n.*ttl: "abc" is not an integer; the previous value/, $offset{ $_->{name} })
   for $one, $two;
-ok(1, 'members say why they do not use it');
 
 # The worker of a server that is started again has only what its supervisor gives it.
 sub restarted
@@ -51,16 +51,14 @@ like($two->log_text, qr/WARNING:  the dynamic configuration in ".*patroni\.dynam
 
 $cluster->wait_until_failover_ready;
 $cluster->switch_to($two);
-$cluster->wait_until_streaming;
-ok(1, 'a switchover works');
+$cluster->wait_until_streaming;    # a switchover works
 
 # Mended.
 $good->{ttl} = 25;
 $cluster->put_key('config', JSON::PP::encode_json($good));
 $_->wait_for_sql("SELECT patroni.config() ->> 'ttl' = '25'") for $one, $two;
-$cluster->wait_for('the copy is that of the store', sub {
+$cluster->soon('one that can be used is in force at once', sub {
 	PatroniCluster::slurp("$two->{data_directory}/patroni.dynamic.json") =~ /"ttl": ?25/ });
-ok(1, 'one that can be used is in force at once');
 
 # Of a key that is lost, or is no configuration at all, the leader writes what is in force.
 for my $text (undef, '{"ttl": 7', '[]')

@@ -190,10 +190,9 @@ sub pause_and
 	# TCP alone would take longer, and a client for ever
 	cmp_ok($paused_ms, '<', 8000 + 60_000, "$what: another member resumes after resume_timeout");
 	measured(sprintf('%s: %.0f ms until RESUME', $what, $paused_ms));
-	$cluster->wait_for('it says so', sub {
+	$cluster->soon('it says so', sub {
 		grep { $_->log_text($offset{ $_->{name} }) =~ /resuming PgBouncer unconditionally, \d+ ms after the pause/ } @others;
 	});
-	ok(1, 'it says so');
 	$cluster->wait_for('all are resumed', sub { !grep { wait_for_paused($_) ne '0' } qw(app1 app2) });
 	kill 'KILL', $query;
 	waitpid $query, 0;
@@ -203,8 +202,7 @@ sub pause_and
 my ($leader, $begin_us) = pause_and('the supervisor is frozen', sub { $_[0]->freeze('supervisor') });
 my $offset = $leader->log_size;
 $leader->thaw;
-$leader->wait_for_log(qr/PgBouncer was paused too late, resuming it/, $offset);
-ok(1, 'who comes too late finds out');
+$leader->soon_logs('who comes too late finds out', qr/PgBouncer was paused too late, resuming it/, $offset);
 $cluster->wait_for_leader(not => $leader);
 $cluster->wait_until_failover_ready;
 $_->wait_for_more(20) for values %writers;
@@ -213,8 +211,7 @@ $_->wait_for_more(20) for values %writers;
 kill 'KILL', $cluster->leader->pids('postmaster');
 $cluster->wait_for_leader;
 $cluster->wait_until_failover_ready;
-$_->wait_for_more(20) for values %writers;
-ok(1, 'after a crash all clients write again');
+$_->wait_for_more(20) for values %writers;    # after a crash all clients write again
 
 # its lease ends after resume_timeout, too
 $cluster->set_ttl(14);
@@ -232,8 +229,8 @@ my $wrong = "not the secret $$";
 $offset = $one->log_size;
 $one->{config}{pgbouncer}{password} = $wrong;
 $one->reconfigure;
-$one->wait_for_log(qr/"app" of PgBouncer "app1".* could not be paused now: .*authentication failed.*\n.*HINT:.*pgbouncer\.username/, $offset);
-ok(1, 'a wrong password is said at the reload');
+$one->soon_logs('a wrong password is said at the reload',
+	qr/"app" of PgBouncer "app1".* could not be paused now: .*authentication failed.*\n.*HINT:.*pgbouncer\.username/, $offset);
 
 $_->stop for values %writers;
 is($cluster->lost_writes, 0, 'no acknowledged write is lost');

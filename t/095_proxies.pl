@@ -178,18 +178,16 @@ $cluster->stop_beside('pgbouncer', 'KILL');
 $cluster->stop_beside('haproxy', 'KILL');
 unlink "$proxies->{members}/node1.ini";
 $one->reload;
-$cluster->wait_for('check reports the proxies', sub {
+$cluster->soon('check reports proxies that are down', sub {
 	my $text = complaints();
 
 	return 3 == grep { $text =~ /^node1: could not .*$_/m } 'HAProxy "tls"', 'HAProxy "unix"', 'PgBouncer';
 });
-pass('check reports proxies that are down');
 $cluster->is_soon(sub { join ', ', hints_of($two, 'haproxy_unreachable') =~ /HAProxy runs on (.*?),/g }, "127.0.0.1, the primary's node",
 	'the verdict of another member reports each HAProxy, with its host');
 
 $proxies->start_pgbouncer;
-$one->wait_for_log(qr/could not reconfigure PgBouncer .*\n.*HINT: +Create or correct .*node1\.ini/, 0);
-pass('a missing file is reported');
+$one->soon_logs('a missing file is reported', qr/could not reconfigure PgBouncer .*\n.*HINT: +Create or correct .*node1\.ini/, 0);
 $cluster->is_soon(sub { is_misrouted($two) }, 't', 'and degrades the verdict of another member');
 like(hints_of($two, 'pgbouncer_not_routed'), qr/PgBouncer runs on 127\.0\.0\.1,/, "whose hint names PgBouncer's host");
 $proxies->write_member_file($one, @databases);
@@ -198,8 +196,7 @@ $cluster->is_soon(sub { is_misrouted($two) }, 'f', 'and the verdict no longer re
 $cluster->wait_for('the flag is cleared', \&is_flag_cleared);
 
 $proxies->start_haproxy(\@nodes, sub { s/level admin/level operator/ });
-$one->wait_for_log(qr/HAProxy "tls": its socket has level "operator"/, 0);
-pass('a socket without the level admin is reported');
+$one->soon_logs('a socket without the level admin is reported', qr/HAProxy "tls": its socket has level "operator"/, 0);
 $cluster->stop_beside('haproxy', 'KILL');
 start_haproxy();
 $cluster->is_soon(sub { $proxies->servers_up('primary') }, 'node1', 'a restarted HAProxy finds the primary by its health checks');
@@ -241,8 +238,7 @@ $one->freeze('all');
 my $new = $cluster->wait_for_leader(not => $one);
 proxies_lead_to($new, 'failover');
 $_->wait_for_more(5) for values %writers;
-$cluster->wait_for('the query ends', sub { waitpid($query, POSIX::WNOHANG()) != 0 });
-pass('failover: the proxies release the clients of the old primary');
+$cluster->soon('failover: the proxies release the clients of the old primary', sub { waitpid($query, POSIX::WNOHANG()) != 0 });
 sessions_survive($new, 'failover', %sessions);
 $one->kill9;
 

@@ -15,16 +15,15 @@ sub problems { return $node->sql(q{SELECT string_agg(reason, '; ') FROM patroni.
 unlike(problems(), qr/out of space/, 'etcd has room');
 ok($cluster->etcd_call('maintenance/alarm', { action => 'ACTIVATE', alarm => 'NOSPACE' }), 'it has none any more');
 $cluster->wait_for('explain() says so', sub { problems() =~ /out of space/ });
-$node->wait_for_sql(q{SELECT patroni.status() -> 'node' -> 'store' ->> 'problems' LIKE '%out of space%'});
-ok(1, 'status() as well');
+$node->soon_true('status() as well', q{SELECT patroni.status() -> 'node' -> 'store' ->> 'problems' LIKE '%out of space%'});
 $cluster->wait_for('the metrics count it', sub {
 	$node->rest('/metrics')->{content} =~ /^patroni_store_problems\{.*\} [1-9]/m;
 });
 
 # etcd refuses to write the key "renewal" now.
 my $until = $node->sql(q{SELECT clock_timestamp() + interval '20 s'});
-$node->wait_for_sql(qq{SELECT is_open AND clock_timestamp() + remaining_ms * interval '1 ms' > '$until' FROM patroni.lease});
-pass('the primary still renews its lease');
+$node->soon_true('the primary still renews its lease',
+	qq{SELECT is_open AND clock_timestamp() + remaining_ms * interval '1 ms' > '$until' FROM patroni.lease});
 
 # The alarm is disarmed for each server that has raised it.
 my ($alarm) = @{ $cluster->etcd_call('maintenance/alarm', {})->{alarms} };

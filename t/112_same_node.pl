@@ -83,7 +83,6 @@ my $until_us = PatroniCluster::now_us() + 75e6;
 $cluster->wait_for('more than twice ttl has passed', sub { PatroniCluster::now_us() > $until_us }, timeout => 240, every_ms => 1000);
 unlike($standby->log_text($offset), qr/there is already a member/, 'an outage of the DCS is not taken for another node that renews the key');
 $cluster->start_etcd;
-ok($cluster->wait_for('it has its key', sub { (($cluster->key_json("members/$standby->{name}") // {})->{api_url} // '') =~ /:$standby->{rest_port}\b/ }, timeout => 240),
-	'it is a member again when the DCS has returned');
+$cluster->soon('it is a member again when the DCS has returned', qr/:$standby->{rest_port}\b/, sub { ($cluster->key_json("members/$standby->{name}") // {})->{api_url} }, timeout => 240);
 
 done_testing();

@@ -36,13 +36,11 @@ $leader->kill9;
 $cluster->wait_for('its keys have run out', sub { !defined $cluster->key('members/node1') });
 
 $copy->start;
-ok($copy->wait_for_log($is_copy), 'the copy says why it does not lead');
+$copy->soon_logs('the copy says why it does not lead', $is_copy);
 my $offset = $standby->log_size;
 $standby->start;
-ok($standby->wait_for_log(qr/0 other members in the \/sync key have no more WAL/, $offset),
-	'and its vote does not count');
-ok($cluster->wait_for('explain() tells', sub { $standby->sql('SELECT * FROM patroni.explain()') =~ /^node1\b.*$is_copy/m }),
-	'explain() tells');
+$standby->soon_logs('and its vote does not count', qr/0 other members in the \/sync key have no more WAL/, $offset);
+$cluster->soon('explain() tells', qr/^node1\b.*$is_copy/m, sub { $standby->sql('SELECT * FROM patroni.explain()') });
 is($cluster->key('leader'), undef, 'nobody leads');
 
 $copy->stop;
@@ -58,7 +56,7 @@ $standby->stop;
 rename $standby->{data_directory}, "$standby->{data_directory}.before" or die $!;
 copy_tree($copy->{data_directory}, $standby->{data_directory});
 $standby->start;
-ok($leader->wait_for_log(qr/removing node2 from the \/sync key until it catches up/), 'a restored standby leaves the key');
+$leader->soon_logs('a restored standby leaves the key', qr/removing node2 from the \/sync key until it catches up/);
 $cluster->wait_for('it is named anew', sub { my $now = ids_in_key(); $now ne $ids && $now =~ /node2=\w/ });
 $leader->kill9;
 $standby->wait_for_sql('SELECT NOT pg_is_in_recovery()');
@@ -70,7 +68,7 @@ rename $standby->{data_directory}, "$standby->{data_directory}.last" or die $!;
 copy_tree("$standby->{data_directory}.last", $standby->{data_directory});
 $offset = $standby->log_size;
 $standby->start;
-ok($standby->wait_for_log($is_copy, $offset), "a copy of the primary's own directory waits");
+$standby->soon_logs("a copy of the primary's own directory waits", $is_copy, $offset);
 $standby->sql("SELECT patroni.failover('node2')");
 $standby->wait_for_sql('SELECT NOT pg_is_in_recovery()');
 is(ids_in_key(), 'node2=' . $standby->data_id, 'until it is named for a failover');

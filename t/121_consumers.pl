@@ -52,8 +52,7 @@ insert();
 # Where a standby has WAL up to the end of a page, the last page is held back.
 $leader->sql(q{SELECT pg_logical_emit_message(true, 'fill', repeat('x', 20000))});
 wait_until_confirmed();
-ok($cluster->wait_for('the change is given', sub { changes('pg_logical_slot_peek_changes') eq '1' }),
-	'what the standby has is given');
+$cluster->soon('what the standby has is given', sub { changes('pg_logical_slot_peek_changes') eq '1' });
 
 $leader->freeze_senders;
 insert();

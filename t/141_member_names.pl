@@ -23,14 +23,14 @@ sub is_synchronous
 {
 	my ($leader, $standby, $what) = @_;
 
-	ok($cluster->wait_for("\"$standby->{name}\" is synchronous", sub {
+	$cluster->soon($what, sub {
 		my $key = $cluster->key_json('sync') // {};
 		my @named = map { $_ // '' } @$key{qw(leader sync_standby)};
 
 		utf8::encode($_) for @named;
 		return "@named" eq "$leader->{name} $standby->{name}"
 		  && ($leader->try_sql('SELECT sync_state FROM pg_stat_replication', timeout => 3))[1] eq 'sync';
-	}), $what);
+	});
 }
 
 $cluster->start_etcd;
@@ -42,7 +42,7 @@ $one->sql('CREATE TABLE t AS SELECT 1 AS a');
 
 # the synchronous standby may lead, which the key says with its real name
 $one->kill9;
-ok($cluster->wait_for_leader(is => $two), 'it leads when the leader is lost');
+$cluster->wait_for_leader(is => $two);    # it leads when the leader is lost
 is($two->sql('SELECT a FROM t'), 1, 'what was acknowledged is there');
 $one->start;
 is_synchronous($two, $one, 'a name with a letter that ASCII lacks');

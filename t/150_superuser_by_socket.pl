@@ -44,7 +44,6 @@ like($standby->log_text($offset), qr/timeline check failed.*could not connect to
 	'the log says why it does not stream');
 delete $leader->{config}{postgresql}{parameters}{pre_auth_delay};
 set_rules(@rules);
-$cluster->wait_until_streaming;
-pass('with the old rules it streams again');
+$cluster->wait_until_streaming;    # with the old rules it streams again
 
 done_testing();

@@ -48,8 +48,7 @@ $standby->kill9;
 ok(scalar(files_in($table_there)), 'a copy that is killed leaves files behind');
 set_options($standby, @places);
 $standby->start;
-$cluster->wait_until_streaming(nodes => [$standby]);
-pass('the next supervisor makes the copy');
+$cluster->wait_until_streaming(nodes => [$standby]);    # the next supervisor makes the copy
 $cluster->wait_until_replayed;
 is($standby->sql('SELECT count(*) FROM t'), 200000, 'with all data');
 
@@ -71,7 +70,6 @@ $leader->sql('INSERT INTO t VALUES (0)');
 $cluster->wait_for('the standby still streams', sub { $standby->sql('SELECT count(*) FROM t') == 200001 });
 set_options($other, { 'tablespace-mapping' => "$table_here=$cluster->{base}/table3" });
 $other->reload;
-$cluster->wait_until_streaming(nodes => [ $standby, $other ]);
-pass('with another directory it is copied');
+$cluster->wait_until_streaming(nodes => [ $standby, $other ]);    # with another directory it is copied
 
 done_testing();

@@ -31,8 +31,7 @@ $node->{config}{bootstrap}{initdb} = ['data-checksums'];
 $node->write_config;
 my %environment = (LANG => 'C.UTF-8', LC_ALL => '');
 $node->start(environment => \%environment);
-$node->wait_for_log(qr/but the cluster is initialized.*patroni_ctl remove/);
-pass('with a left-over key "initialize" the log names it, and the command that helps');
+$node->soon_logs('with a left-over key "initialize" the log names it, and the command that helps', qr/but the cluster is initialized.*patroni_ctl remove/);
 $cluster->delete_key('initialize');
 
 is($node->wait_for_exit, 3, 'when the script fails the supervisor ends');
@@ -46,8 +45,7 @@ is($cluster->key('leader'), undef, 'nobody leads');
 write_script(0);
 $node->start(environment => \%environment);
 $cluster->wait_for_leader;
-$cluster->wait_for('the cluster is initialized', sub { ($cluster->key('initialize') // '') ne '' });
-pass('with a script that works there is a cluster');
+$cluster->soon('with a script that works there is a cluster', sub { ($cluster->key('initialize') // '') ne '' });
 is($node->sql("SELECT pg_encoding_to_char(encoding), datcollate, datctype FROM pg_database WHERE datname = 'postgres'"),
 	'UTF8|C.UTF-8|C.UTF-8', 'its databases have the locale of the system');
 is($node->sql('SHOW lc_messages'), 'C.UTF-8', 'so have its messages');

@@ -53,20 +53,18 @@ sub follows
 
 		$config->{pause} = $value eq 'true' ? JSON::PP::true : JSON::PP::false;
 		$cluster->put_key('config', JSON::PP::encode_json($config));
-		$_->wait_for_sql("SELECT patroni.status() -> 'cluster' ->> 'pause' = '$value'") for $cluster->nodes;
-		ok(1, "$what: pause is $value");
+		$_->soon_true("$what: pause is $value", "SELECT patroni.status() -> 'cluster' ->> 'pause' = '$value'") for $cluster->nodes;
 	}
 }
 
 my %offset = map { $_->{name} => $_->log_size } $cluster->nodes;
 $cluster->edit_config({ standby_cluster => { host => '127.0.0.1:1', port => 5432 }, maximum_lag_on_failover => 'some' });
-$_->wait_for_log(qr/WARNING:  ignoring invalid setting "standby_cluster" in the dynamic configuration\n.*\Q$reason\E/,
+$_->soon_logs('members say which key they leave out, and why',
+	qr/WARNING:  ignoring invalid setting "standby_cluster" in the dynamic configuration\n.*\Q$reason\E/,
 	$offset{ $_->{name} }) for $cluster->nodes;
-ok(1, 'members say which key they leave out, and why');
 follows('with a section of another program');
 $one->sql(q{SELECT patroni.edit_config('{"postgresql": {"parameters": {"work_mem": "6MB"}}}')});
-$_->wait_for_sql("SELECT setting = '6144' FROM pg_settings WHERE name = 'work_mem'") for $cluster->nodes;
-ok(1, 'a parameter is in force');
+$_->soon_true('a parameter is in force', "SELECT setting = '6144' FROM pg_settings WHERE name = 'work_mem'") for $cluster->nodes;
 is($two->rest('/config', method => 'PATCH', %as, body => { pause => JSON::PP::true })->{status}, 200, 'REST pauses');
 ($status, $out, $err) = $cluster->patroni_ctl('resume', '--wait');
 is($status, 0, 'the command line resumes') or diag("$out\n$err");

@@ -74,7 +74,7 @@ $node->{config}{name} = 'another';
 $node->write_config;
 $offset = $node->log_size;
 $node->start;
-$node->wait_for_log(qr/could not use the configuration that the supervisor sent\n.*DETAIL:  name: the member's name cannot be changed without a restart of the server/, $offset);
-ok(1, 'a worker that keeps the old name says why');
+$node->soon_logs('a worker that keeps the old name says why',
+	qr/could not use the configuration that the supervisor sent\n.*DETAIL:  name: the member's name cannot be changed without a restart of the server/, $offset);
 
 done_testing();

@@ -23,9 +23,8 @@ sub hears
 	my ($node, $event, $when) = @_;
 	my $file = "$node->{directory}/heard";
 
-	$cluster->wait_for("the script of $node->{name} hears \"$event\"", sub {
+	$cluster->soon("$when: $event", sub {
 		-e $file && PatroniCluster::slurp($file) =~ /^an argument $event \Q$cluster->{scope}\E$/m });
-	ok(1, "$when: $event");
 	unlink $file;
 }
 

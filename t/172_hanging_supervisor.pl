@@ -15,8 +15,8 @@ my $writer = $cluster->writer;
 
 my $offset = $old->log_size;
 $old->freeze('supervisor');
-$old->wait_for_log(qr/while stalled, as no other member can be promoted: patroni_supervisor has not responded since/, $offset);
-ok(1, 'it says what is wrong, and why it stays');
+$old->soon_logs('it says what is wrong, and why it stays',
+	qr/while stalled, as no other member can be promoted: patroni_supervisor has not responded since/, $offset);
 is($cluster->leader, $old, 'it leads as long as nobody else may');
 $writer->wait_for_more;
 
@@ -24,14 +24,12 @@ $writer->wait_for_more;
 $new->{config}{tags} = {};
 $new->reconfigure;
 $cluster->wait_for_leader(is => $new);
-$cluster->wait_for('health checks find a primary again', sub { $new->rest('/primary')->{status} == 200 });
-ok(1, 'health checks find a primary again');
+$cluster->soon('health checks find a primary again', sub { $new->rest('/primary')->{status} == 200 });
 $writer->wait_for_more;
 is($old->sql('SELECT pg_is_in_recovery(), is_open FROM patroni.lease'), 'f|f', 'the old one is fenced');
 
 $old->thaw;
 $cluster->wait_until_streaming;
-$cluster->wait_for('the old one is a standby', sub { $old->rest('/replica')->{status} == 200 });
-ok(1, 'when its supervisor goes on it is a standby');
+$cluster->soon('when its supervisor goes on it is a standby', sub { $old->rest('/replica')->{status} == 200 });
 
 done_testing();

@@ -45,8 +45,7 @@ sub all_follow
 	my $mark = $cluster->wait_for_leader->sql('INSERT INTO marks VALUES (gen_random_uuid()) RETURNING id');
 
 	$_->wait_for_sql("SELECT true FROM marks WHERE id = '$mark'") for grep { $_->is_started } @all;
-	$_->wait_until_published for $first, $second;
-	pass("$what: all members follow");
+	$_->wait_until_published for $first, $second;    # all members follow
 }
 
 $first->start;

@@ -44,7 +44,7 @@ is(PatroniCluster::slurp("$twin->{data_directory}/pg_wal/00000002.history"), Pat
 # Who does not stream is compared.
 by_hand($_) for qw(start stop);
 $twin->start;
-ok($twin->wait_for_log(qr/timeline 2 was created twice from one position/), 'other WAL is found');
+$twin->soon_logs('other WAL is found', qr/timeline 2 was created twice from one position/);
 
 # Nothing new comes, all is replayed, and nobody starts another receiver.
 my $startup = $sound->sql("SELECT pid FROM pg_stat_activity WHERE backend_type = 'startup'");

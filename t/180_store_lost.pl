@@ -34,8 +34,7 @@ sub pg_ctl
 
 lose_etcd();
 $leader->wait_for_sql('SELECT pg_is_in_recovery()');
-$leader->wait_for_log(qr/Rule "demote-offline"/);
-ok(1, 'without etcd the primary becomes a standby');
+$leader->soon_logs('without etcd the primary becomes a standby', qr/Rule "demote-offline"/);
 $cluster->{etcd_port} = PatroniCluster::free_port();
 $cluster->start_etcd;
 for my $node ($cluster->nodes)
@@ -64,8 +63,7 @@ is($_->stop, 0, "$_->{name} stops") for $cluster->nodes;
 pg_ctl($leader, 'start', '-l', $leader->{log}, '-o',
 	"-c patroni.lease_page= -c patroni.socket= -c synchronous_standby_names=");
 pg_ctl($leader, 'promote');
-$leader->sql("INSERT INTO writes VALUES (-1, 0)");
-ok(1, 'a server started by hand takes writes');
+$leader->sql("INSERT INTO writes VALUES (-1, 0)");    # a server started by hand takes writes
 
 # --- and back ---
 

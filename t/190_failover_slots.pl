@@ -103,10 +103,8 @@ $cluster->wait_until_streaming;
 $second->sql($_) for 'ALTER SYSTEM RESET sync_replication_slots', 'SELECT pg_reload_conf()';
 is($second->sql(q{SELECT string_agg(slot_name, ' ' ORDER BY slot_name) FROM pg_replication_slots WHERE failover}),
 	'away feed', 'the new primary has the slots that were synchronized');
-wait_until_given($second, 'feed', $missed);
-pass('a consumer goes on there');
-wait_until_synced($first, qw(feed away));
-pass('the slots of a former primary are synchronized again');
+wait_until_given($second, 'feed', $missed);    # a consumer goes on there
+wait_until_synced($first, qw(feed away));    # the slots of a former primary are synchronized again
 is($first->sql(q{SELECT synced FROM pg_replication_slots WHERE slot_name = 'alone'}),
 	'f', 'a slot that the new primary does not have stays');
 
@@ -122,7 +120,6 @@ $first->kill9;
 $cluster->wait_for_leader(is => $second);
 $first->start;
 $cluster->wait_until_streaming;
-wait_until_synced($first, qw(feed));
-pass('they are after a failover, too');
+wait_until_synced($first, qw(feed));    # they are after a failover, too
 
 done_testing();

@@ -25,10 +25,9 @@ $cluster->switch_to($candidate);
 $writer->wait_for_more;
 measured(sprintf 'the switchover took %d ms', (PatroniCluster::now_us() - $begin_us) / 1000);
 is($cluster->leader, $candidate, 'the other standby leads while one is frozen');
-$old->wait_for_log(qr/(?:terminating the connection of a stalled standby|terminating walsender process due to replication shutdown timeout)/, $offset);
-ok(1, 'its walsender ended with the server');
-$old->wait_for_sql(q{SELECT status = 'streaming' FROM pg_stat_wal_receiver});
-ok(1, 'and the old primary follows it');
+$old->soon_logs('its walsender ended with the server',
+	qr/(?:terminating the connection of a stalled standby|terminating walsender process due to replication shutdown timeout)/, $offset);
+$old->soon_true('and the old primary follows it', q{SELECT status = 'streaming' FROM pg_stat_wal_receiver});
 measured(sprintf 'followed after %d ms', (PatroniCluster::now_us() - $begin_us) / 1000);
 
 $frozen->thaw;

@@ -117,7 +117,7 @@ like($primary->wait_for_finding('slot_endangered'), qr/"$standby->{name}" would 
 
 $offset = $primary->log_size;
 $cluster->edit_config({ preferred_primary => { member => $standby->{name}, stable_for => 1 } });
-ok($primary->wait_for_log(qr/not switching over to the preferred primary.*slot_endangered/, $offset), 'preferred_primary waits');
+$primary->soon_logs('preferred_primary waits', qr/not switching over to the preferred primary.*slot_endangered/, $offset);
 $cluster->edit_config({ preferred_primary => undef });
 
 # --- a failover does not wait, and the loss stays in the verdict ---

@@ -41,7 +41,7 @@ my $receiver = "FROM pg_stat_replication WHERE application_name = 'pg_receivewal
 receive_from($old);
 $old->wait_for_sql("SELECT count(write_lsn) = 1 $receiver");
 my $segment = complete_segment($old);
-ok($cluster->wait_for("it has $segment", sub { -e "$directory/$segment" }), 'it gets a segment that the standby has');
+$cluster->soon('it gets a segment that the standby has', sub { -e "$directory/$segment" });
 $old->sql('CHECKPOINT');
 $cluster->wait_until_replayed;
 $cluster->wait_until_failover_ready;

@@ -40,8 +40,7 @@ $cluster->is_soon(sub { join ' ', grep { /node/ } keys %{ $store->call(GET => 'a
 $standby->write_config;
 $standby->start;
 $cluster->edit_config({ ttl => 16 });
-$leader->wait_for_sql('SELECT remaining_ms > 8000 FROM patroni.lease');
-pass('the lease is longer than the lock delay');
+$leader->soon_true('the lease is longer than the lock delay', 'SELECT remaining_ms > 8000 FROM patroni.lease');
 test_one_writer($cluster, 'an agent is stopped', sub { $store->signal('TERM') });
 $cluster->edit_config({ ttl => 6 });
 $cluster->stop_beside('agent');
@@ -54,7 +53,6 @@ like(($cluster->patroni_ctl({ environment => { PATRONI_CONSUL_TOKEN => 'wrong' }
 
 # Sessions last for 4 s here, whatever the ttl.
 $cluster->edit_config({ ttl => 3 });
-$cluster->wait_for('a member warns', sub { grep { $_->log_text =~ /ttl is too short for Consul.* for 4 s/ } $leader, $standby });
-pass('a ttl that is shorter than any session is reported');
+$cluster->soon('a ttl that is shorter than any session is reported', sub { grep { $_->log_text =~ /ttl is too short for Consul.* for 4 s/ } $leader, $standby });
 
 done_testing();

@@ -21,7 +21,7 @@ test_one_writer($cluster, "etcd's clock jumps", sub {
 
 	$store->http(PUT => "$url?ttl=3600") or die 'could not write a key';
 	$store->{clock}->set(7200);
-	ok($cluster->wait_for('a key ends', sub { !$store->http(GET => $url) }), 'keys end before their time');
+	$cluster->soon('keys end before their time', sub { !$store->http(GET => $url) });
 });
 settle($cluster, 'the old leader is back');
 test_with_patroni($cluster, 'etcd');

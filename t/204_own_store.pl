@@ -16,7 +16,7 @@ sub says
 {
 	my ($name, $pattern, $what) = @_;
 
-	ok($cluster->wait_for($what, sub { PatroniCluster::slurp($cluster->log_beside("store-$name")) =~ $pattern }), $what);
+	$cluster->soon($what, $pattern, sub { PatroniCluster::slurp($cluster->log_beside("store-$name")) });
 }
 
 # The file of the first node with these changes.
@@ -53,7 +53,7 @@ ok(-d $store->data($witness) . '/member.broken', 'broken data is put aside and r
 
 my $id = $cluster->wait_for('a status', sub { $store->call('maintenance/status', {}) })->{header}{member_id};
 ok($store->call('maintenance/alarm', { action => 'ACTIVATE', alarm => 'NOSPACE', memberID => $id }), 'the store is full');
-ok($cluster->wait_for('a write', sub { $store->put(spare => 1) }, every_ms => 300), 'and room is made');
+$cluster->soon('and room is made', sub { $store->put(spare => 1) }, every_ms => 300);
 
 $cluster->wait_for('a fourth server', sub { $store->call('cluster/member/add', { peerURLs => [ 'https://127.0.0.4:' . $store->port('peer') ], isLearner => \1 }) },
 	every_ms => 300);
@@ -73,7 +73,7 @@ my $outside = $cluster->new_store($ENV{OTHER} // 'Etcd2');
 $outside->start;
 name_store($two, $outside);
 $two->reload;
-ok($two->wait_for_log(qr/only while the cluster is paused/), 'a reload alone changes no store');
+$two->soon_logs('a reload alone changes no store', qr/only while the cluster is paused/);
 
 for my $to ($outside, $store)
 {

@@ -33,13 +33,13 @@ cmp_ok($cluster->etcd_call('kv/range', { key => 'Lw==' })->{header}{member_id}, 
 	local *PatroniCluster::in_namespace = sub { @there };
 	$node->start;
 }
-ok($node->wait_for_log(qr/could not find an SRV record of etcd in "store.test"/), 'the log says what is missing');
+$node->soon_logs('the log says what is missing', qr/could not find an SRV record of etcd in "store.test"/);
 
 $cluster->run_beside('dns', [ $dnsmasq, qw(--no-daemon --no-resolv --no-hosts --conf-file=/dev/null --local=/test/), "--host-record=etcd.test,$address",
 		"--srv-host=_etcd-client-blue._tcp.store.test,etcd.test,$cluster->{etcd_port}",
 		"--srv-host=_etcd-server-green._tcp.store.test,etcd.test,$cluster->{etcd_peer_port}" ], in => 'etcd', as_root => 1);
-ok($cluster->wait_for_leader, 'a record for clients');
-ok($node->wait_for_log(qr/connected to the DCS.*connected to the DCS/s), 'the worker finds it, too');
+$cluster->wait_for_leader;    # a record for clients
+$node->soon_logs('the worker finds it, too', qr/connected to the DCS.*connected to the DCS/s);
 
 my (undef, $list, $complaint) =
   PatroniCluster::run_command([ @there, 'env', 'PATRONI_ETCD3_SRV_SUFFIX=green', 'patroni_ctl', '-c', $node->{yaml}, 'list' ]);

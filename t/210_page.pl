@@ -81,7 +81,7 @@ shows('#members', qr/node1\s.*Primary.*node2\s.*streaming.*yes.*node3\s.*streami
 shows('#dcs', qr/127\.0\.0\.1:\d+/, 'the members of the DCS');
 shows('#lag-chart', qr/node2 \d.*node3 \d/s, 'the lag of each standby');
 shows('#lease-chart', qr/Remaining [\d.]+ s/, 'the lease');
-ok($cluster->wait_for('a line', sub { $browser->evaluate('document.querySelector("#lease-chart .plot .series-0")?.getTotalLength() > 0') }), 'is drawn');
+$cluster->soon('is drawn', sub { $browser->evaluate('document.querySelector("#lease-chart .plot .series-0")?.getTotalLength() > 0') });
 $browser->click('#copy');
 shows('#copied', qr/Copied|Selected/, 'the connection string is copied');
 is($browser->evaluate('getSelection().toString().trim()'), $browser->text('#connection code'), 'completely');

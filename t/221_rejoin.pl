@@ -113,8 +113,7 @@ $cluster->wait_for('the segment is removed', sub {
 });
 $offset = $two->log_size;
 $two->start;
-ok($two->wait_for_log(qr/cloning this member again: the WAL that it needs is no longer available/, $offset),
-	'a standby finds out that its WAL is gone');
+$two->soon_logs('a standby finds out that its WAL is gone', qr/cloning this member again: the WAL that it needs is no longer available/, $offset);
 has_same_rows('it is cloned again');
 
 # A base backup of a primary whose last WAL never reached the next one.
@@ -128,14 +127,12 @@ $two->write_config;
 $two->start;
 $offset = start_from($one, "$cluster->{base}/backup");
 my $waits = qr/recovery has not advanced beyond/;
-ok($cluster->wait_for('list tells', sub { ($cluster->patroni_ctl('list'))[1] =~ $waits }),
-	'list says what a starting standby waits for');
-ok($cluster->wait_for('explain() tells', sub { ($two->try_sql('SELECT * FROM patroni.explain()'))[1] =~ /^node1.*$waits/m }),
-	'so does explain()');
+$cluster->soon('list says what a starting standby waits for', $waits, sub { ($cluster->patroni_ctl('list'))[1] });
+$cluster->soon('so does explain()', qr/^node1.*$waits/m, sub { ($two->try_sql('SELECT * FROM patroni.explain()'))[1] });
 $two->{config}{tags}{nofailover} = JSON::PP::false;
 $two->reconfigure;
-ok($one->wait_for_log(qr/cloning this member again: its data directory is a copy that cannot become consistent/, $offset),
-	'a copy from beyond the fork is recognized');
+$one->soon_logs('a copy from beyond the fork is recognized',
+	qr/cloning this member again: its data directory is a copy that cannot become consistent/, $offset);
 has_same_rows('it is cloned again, although remove_data_directory_on_* are off');
 
 done_testing();

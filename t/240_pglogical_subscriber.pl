@@ -73,7 +73,7 @@ sub wait_until_held
 }
 
 my $lsn = insert(1);
-ok($cluster->wait_for('the change is confirmed', sub { is_confirmed($lsn) }), 'a change that the standby has is confirmed');
+$cluster->soon('a change that the standby has is confirmed', sub { is_confirmed($lsn) });
 
 $leader->freeze_senders;
 $lsn = insert(2);

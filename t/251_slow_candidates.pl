@@ -79,8 +79,7 @@ start_report('bystander', 'BEGIN; SELECT FROM other');
 $primary->sql('ALTER TABLE sales ADD COLUMN j int');
 replay_waits_for('relation');
 $primary->sql("SELECT pg_logical_emit_message(true, 'filler', repeat('x', 24 * 1024 * 1024))");
-ok($cluster->wait_for('list shows the lag', sub { ($cluster->patroni_ctl('list'))[1] =~ /Replay lag in MB.*\| +2\d \|$/ms }),
-	'list shows replay lag');
+$cluster->soon('list shows replay lag', qr/Replay lag in MB.*\| +2\d \|$/ms, sub { ($cluster->patroni_ctl('list'))[1] });
 unlike(($cluster->patroni_ctl('list', '-f', 'json'))[1], qr/Replay lag/, 'and its JSON keeps its fields');
 $cluster->stop_etcd;
 $primary->sql("SELECT pg_logical_emit_message(true, 'filler', repeat('x', 8 * 1024 * 1024))");
@@ -113,7 +112,7 @@ $cluster->wait_for('the startup process reads the FIFO', sub { sysopen($writing_
 unlink $fifo;
 $cluster->is_soon(sub { $primary->rest('/patroni')->{json}{state} }, 'starting', 'a primary in crash recovery is starting');
 is($primary->rest($_)->{status}, 503, "and answers 503 to $_") for qw(/primary /health /readiness);
-ok($cluster->wait_for_leader(is => $standby), 'primary_start_timeout applies, and an old snapshot does not delay the failover');
+$cluster->wait_for_leader(is => $standby);    # primary_start_timeout applies, and an old snapshot does not delay the failover
 like($primary->log_text($offset), qr/Rule "start-too-slow"/, 'the former primary says why');
 is($standby->sql("SELECT to_regclass('last_one') IS NOT NULL"), 't', 'all received WAL was replayed');
 

@@ -15,15 +15,13 @@ is($node->sql('SHOW hot_standby_feedback'), 'off', 'hot_standby_feedback is off 
 $node->sql("ALTER SYSTEM SET $_")
   for 'max_connections = 77', "recovery_min_apply_delay = '1h'", "synchronous_standby_names = 'mine'";
 $cluster->edit_config({ slots => { feed => { type => 'logical', database => 'postgres', plugin => 'pgoutput' } } });
-$node->wait_for_sql("SELECT current_setting('hot_standby_feedback')::bool");
-pass('a new logical slot turns it on without a reload');
+$node->soon_true('a new logical slot turns it on without a reload', "SELECT current_setting('hot_standby_feedback')::bool");
 
-ok($node->wait_for_log(qr/WARNING:  max_connections = '77' in postgresql.auto.conf has no effect.*\n.*HINT: .*edit-config/),
-	'an overridden ALTER SYSTEM is logged');
-ok($node->wait_for_log(qr/WARNING:  removing recovery_min_apply_delay = '1h' .*\n.*HINT: .*recovery_conf/),
-	'so is a removed one');
+$node->soon_logs('an overridden ALTER SYSTEM is logged',
+	qr/WARNING:  max_connections = '77' in postgresql.auto.conf has no effect.*\n.*HINT: .*edit-config/);
+$node->soon_logs('so is a removed one', qr/WARNING:  removing recovery_min_apply_delay = '1h' .*\n.*HINT: .*recovery_conf/);
 $cluster->set_sync_mode('on-strict');
-ok($node->wait_for_log(qr/WARNING:  removed synchronous_standby_names = 'mine' .*\n.*HINT: /), 'also by synchronous mode');
+$node->soon_logs('also by synchronous mode', qr/WARNING:  removed synchronous_standby_names = 'mine' .*\n.*HINT: /);
 
 # A commit waits for a standby until the lease has expired and the server stops.
 $node->wait_for_log(qr/Rule "strict"/);

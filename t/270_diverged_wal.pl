@@ -75,8 +75,7 @@ my $bgwriter = $new->sql(q{SELECT pid FROM pg_stat_activity WHERE backend_type =
 kill 'STOP', $bgwriter;
 $old->start;
 $old->wait_for_log(qr/pg_rewind completed in/, $offset);
-$old->wait_for_sql('SELECT pg_is_in_recovery()');
-pass('the rewound member accepts connections while the leader is idle');
+$old->soon_true('the rewound member accepts connections while the leader is idle', 'SELECT pg_is_in_recovery()');
 kill 'CONT', $bgwriter;
 $cluster->wait_until_streaming;
 check_saved($old, $offset, 'pg_rewind', @xids);

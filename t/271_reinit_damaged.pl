@@ -23,8 +23,7 @@ $cluster->start_etcd;
 $leader->start;
 $cluster->wait_for_leader->sql('CREATE TABLE t AS SELECT 1');
 $standby->start;
-$cluster->wait_until_published;
-pass('new members start in directories with lost+found and mode 0755');
+$cluster->wait_until_published;    # new members start in directories with lost+found and mode 0755
 
 sub reinit { return $cluster->patroni_ctl('reinit', $cluster->{scope}, $standby->{name}, '--force', '--wait'); }
 

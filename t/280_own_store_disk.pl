@@ -41,7 +41,7 @@ sub restart_with
 	$fault->();
 	my $offset = -s $log;
 	$store->start_on($node);
-	ok($cluster->wait_for($what, sub { substr(PatroniCluster::slurp($log), $offset) =~ $pattern }), $what);
+	$cluster->soon($what, $pattern, sub { substr(PatroniCluster::slurp($log), $offset) });
 	return;
 }
 
@@ -101,8 +101,7 @@ $store->put(renewal => 'the last one');
 sleep 23;
 unlike(join('', map { PatroniCluster::slurp($cluster->log_beside("store-node$_")) } 1 .. 3),
 	qr/moved etcd's leadership/, "etcd's leadership stays while the primary does not renew its lease");
-ok( $cluster->wait_for('the leadership moves', sub { $store->put(renewal => 'a new one'); leader_host() eq $standby_host }, every_ms => 500),
-	"etcd's leadership moves from the primary's host to a standby's");
+$cluster->soon("etcd's leadership moves from the primary's host to a standby's", sub { $store->put(renewal => 'a new one'); leader_host() eq $standby_host }, every_ms => 500);
 $store->put($_) for qw(members/a members/b leader renewal);
 
 # The third node is a witness, and the cluster will need its vote.

@@ -28,7 +28,7 @@ my $leader = $cluster->wait_for_leader;
 my $offset = $leader->log_size;
 
 $cluster->stop_beside("store-$_->{name}", 'KILL') for $cluster->standbys_of($leader);
-ok($leader->wait_for_log(qr/WARNING:  the DCS is unreachable: /, $offset), 'one etcd of three is not a reachable DCS');
+$leader->soon_logs('one etcd of three is not a reachable DCS', qr/WARNING:  the DCS is unreachable: /, $offset);
 my ($status) = $cluster->patroni_ctl({ config => $leader->{yaml} }, 'list');
 isnt($status, 0, 'patroni_ctl does not show what that etcd last knew');
 $leader->wait_for_sql('SELECT pg_is_in_recovery()');

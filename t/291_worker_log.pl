@@ -57,7 +57,7 @@ for my $node ($cluster->nodes)
 # The worker does not wait for a supervisor that is stopped, and the message arrives later.
 kill 'STOP', $json->{supervisor_pid};
 provoke_warning($json, 'second');
-ok($json->wait_for_log(qr{WARNING.*missing/second}), 'the server logs a warning while the supervisor is stopped');
+$json->soon_logs('the server logs a warning while the supervisor is stopped', qr{WARNING.*missing/second});
 kill 'CONT', $json->{supervisor_pid};
 $cluster->is_soon(sub { count($json, qr{WARNING.*missing/second}) }, 1, 'the supervisor logs it when it continues');
 

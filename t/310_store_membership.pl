@@ -36,7 +36,7 @@ sub logs
 	my $offset = length store_log($node);
 
 	$action->();
-	return ok($cluster->wait_for($what, sub { substr(store_log($node), $offset) =~ $pattern }), $what);
+	return $cluster->soon($what, $pattern, sub { substr(store_log($node), $offset) });
 }
 
 # The socket of a service manager.

@@ -45,15 +45,15 @@ my $first = child_store($standby);
 
 kill 'KILL', $first or die 'no patroni_store is running';
 $cluster->wait_for('another patroni_store runs', sub { my $pid = child_store($standby); $pid && $pid != $first });
-ok(all_vote(), 'a killed patroni_store is started again');
+all_vote();    # a killed patroni_store is started again
 
 my $offset = $standby->log_size;
 
 $standby->reload;
-ok($standby->wait_for_log(qr/reloaded the list of etcd members/, $offset), 'a reload reaches it');
+$standby->soon_logs('a reload reaches it', qr/reloaded the list of etcd members/, $offset);
 
 $store->start_on($standby);
-ok($standby->wait_for_log(qr/leaving etcd to the separate patroni_store/, $offset), 'a separate patroni_store takes over');
+$standby->soon_logs('a separate patroni_store takes over', qr/leaving etcd to the separate patroni_store/, $offset);
 $cluster->wait_for('the child has exited', sub { !child_store($standby) });
 all_vote();
 
@@ -64,9 +64,8 @@ $store->signal('STOP', "store-$standby->{name}");
 unlink $store->marker($standby), postgres_marker($standby);
 $offset = $standby->log_size;
 $standby->start;
-ok($standby->wait_for_log(qr/leaving etcd to the separate patroni_store/, $offset), 'a supervisor leaves a running patroni_store alone');
-ok($cluster->wait_for('the markers are back', sub { -e $store->marker($standby) && -e postgres_marker($standby) }),
-	'and writes the markers of an existing installation');
+$standby->soon_logs('a supervisor leaves a running patroni_store alone', qr/leaving etcd to the separate patroni_store/, $offset);
+$cluster->soon('and writes the markers of an existing installation', sub { -e $store->marker($standby) && -e postgres_marker($standby) });
 $store->signal('CONT', "store-$standby->{name}");
 all_vote();
 is($store->members, $members, 'etcd has kept its members');
@@ -93,8 +92,8 @@ $offset{$_} = $_->log_size for @nodes;
 $_->start for @nodes;
 for my $node (@nodes)
 {
-	ok($node->wait_for_log(qr/not creating a new etcd cluster.*HINT: .*is mounted.*rm '\Q${\ $store->marker($node)}\E'/s, $offset{$node}),
-		"$node->{name} refuses to create a new etcd cluster");
+	$node->soon_logs("$node->{name} refuses to create a new etcd cluster",
+		qr/not creating a new etcd cluster.*HINT: .*is mounted.*rm '\Q${\ $store->marker($node)}\E'/s, $offset{$node});
 }
 
 # The volumes appear while patroni_store is waiting.
@@ -117,12 +116,12 @@ PatroniCluster::remove_tree($store->data($_)) for @nodes;
 $offset{$_} = $_->log_size for @nodes;
 $_->start for @nodes;
 unlink $store->marker($_) for @nodes[ 0, 1 ];
-ok($nodes[0]->wait_for_log(qr/not creating a new etcd cluster: "127.0.0.3/, $offset{ $nodes[0] }), 'one marker is enough');
+$nodes[0]->soon_logs('one marker is enough', qr/not creating a new etcd cluster: "127.0.0.3/, $offset{ $nodes[0] });
 unlink $store->marker($nodes[2]);
 for my $node (@nodes)
 {
-	ok($node->wait_for_log(qr/not running initdb.*HINT: .*rm '\Q${\ postgres_marker($node)}\E'/s, $offset{$node}),
-		"with a new DCS, $node->{name} refuses to run initdb");
+	$node->soon_logs("with a new DCS, $node->{name} refuses to run initdb",
+		qr/not running initdb.*HINT: .*rm '\Q${\ postgres_marker($node)}\E'/s, $offset{$node});
 }
 all_vote();
 is($store->get('initialize'), undef, 'no member has begun a bootstrap');

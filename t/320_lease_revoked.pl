@@ -63,8 +63,7 @@ SKIP:
 	$cluster->put_key('members/older', '{"state":"stopped","role":"replica","version":"3.0.2"}');
 	$cluster->wait_for('the leader warns', sub { problems($leader) =~ /split-brain.* member \W+older\W+ runs Patroni/ });
 	$cluster->delete_key('members/older');
-	$cluster->wait_for('the warning ends', sub { problems($leader) !~ /split-brain/ });
-	pass('the warning lasts while a member ignores the key "renewal"');
+	$cluster->soon('the warning lasts while a member ignores the key "renewal"', sub { problems($leader) !~ /split-brain/ });
 }
 
 done_testing();

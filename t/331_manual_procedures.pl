@@ -55,14 +55,14 @@ sub quick_start
 	follow(1, 'patroni_ctl switchover', prints => 'Successfully switched over to "10.0.0.3"');
 	settle();
 	$hosts->power_off(3);
-	ok($hosts->wait_for('a failover', sub { ($hosts->try_on($client, $psql))[1] =~ /^ 10\.0\.0\.[12]$/m }), 'the client reaches the new primary');
+	$hosts->soon('the client reaches the new primary', qr/^ 10\.0\.0\.[12]$/m, sub { ($hosts->try_on($client, $psql))[1] });
 
 	my @shown = PatroniCluster::slurp('docs/monitoring.md') =~ /^((?:LOG|WARNING):  .*)/mg;
 	my $log = join "\n", map { $hosts->on($_, 'journalctl --sync; journalctl -o cat -u patroni_supervisor@main') } 1, 2;
 
 	ok(@shown && !(grep { index($log =~ s/\d+/N/gr, s/\d+/N/gr) < 0 } @shown), 'the failover is logged as the manual shows') or diag($log);
 	$hosts->boot(3);
-	ok(settle(), 'the node rejoins after a power failure');
+	settle();    # the node rejoins after a power failure
 	return;
 }
 
@@ -217,7 +217,7 @@ sub start_restored_cluster
 	is(sql(1, 'SHOW archive_mode'), 'on', 'WAL is still archived');
 	take_full_backup();
 	$hosts->on($_, 'systemctl start patroni_supervisor@main') for 2, 3;
-	return ok(settle(), 'the other nodes have cloned it');
+	return settle();    # the other nodes have cloned it
 }
 
 sub point_in_time_recovery
@@ -273,13 +273,13 @@ sub replace_node
 	section('operations', 'Replacing a node');
 	discard_host_3();
 	export_and_join(3, '10.0.0.5');
-	ok(settle(), 'the node is replaced by one with the same address');
+	settle();    # the node is replaced by one with the same address
 
 	discard_host_3();
 	follow(1, 'patroni_ctl node replace', add => '--force', prints => 'Removed node "10.0.0.3"');
 	export_and_join(5, '10.0.0.5');
 	expect_nodes(1, 2, 5);
-	return ok(settle(), 'the node is replaced by one with another address');
+	return settle();    # the node is replaced by one with another address
 }
 
 sub add_and_remove_node
@@ -289,14 +289,14 @@ sub add_and_remove_node
 	export_and_join(4, '10.0.0.4');
 	expect_nodes(1, 2, 4, 5);
 	is(fetch('patroni_ctl check'), 'patroni_ctl check', 'the page checks as the quick start does');
-	ok(settle(), 'a fourth node is added');
+	settle();    # a fourth node is added
 
 	section('operations', 'Removing a node');
 	move_leader_off(4);
 	follow(1, 'patroni_ctl node remove', add => '--force', prints => 'Removed node "10.0.0.4"');
 	follow(4, 'systemctl disable');
 	expect_nodes(1, 2, 5);
-	return ok(settle(), 'the node is removed');
+	return settle();    # the node is removed
 }
 
 quick_start();

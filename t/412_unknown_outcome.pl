@@ -25,7 +25,7 @@ lose_replies("/service/$cluster->{scope}/initialize");
 $node->start;
 $cluster->wait_for('the claim', sub { defined $cluster->key('initialize') });
 lose_replies('');
-ok($node->wait_for_sql(q{SELECT state = 'accepts writes' FROM patroni.site}), 'the cluster is initialized');
+$node->soon_true('the cluster is initialized', q{SELECT state = 'accepts writes' FROM patroni.site});
 like($node->log_text, qr/Rule "claim-expired"/, 'after the first claim has expired');
 
 like(fail_over(''), qr/ERROR: +55000: .*is not possible/, 'a refusal');

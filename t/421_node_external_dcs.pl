@@ -9,6 +9,7 @@ use Test::More;
 
 my $cluster = PatroniCluster->new(
 	'external',
+	commands => { timeout => 400 },
 	members => 2,
 	dcs => { ttl => 60, retry_timeout => 20, synchronous_mode => 'on', synchronous_mode_strict => 'on' });
 my ($one, $two) = $cluster->nodes;

@@ -43,7 +43,7 @@ sub logs
 {
 	my ($node, $offset, $pattern, $what) = @_;
 
-	return ok($cluster->wait_for($what, sub { substr(store_log($node), $offset) =~ $pattern }, timeout => 240), $what);
+	return $cluster->soon($what, $pattern, sub { substr(store_log($node), $offset) }, timeout => 240);
 }
 
 $store->start;

@@ -192,7 +192,7 @@ while ($n_failovers < @plan)
 		$n_failovers++;
 		$n_of_fault{$fault}++;
 		$n_of_group{ $group->{number} }++;
-		pass("failover $n_failovers: all clients write again while the leader of group $group->{number} is $fault");
+		note("failover $n_failovers: all clients write again while the leader of group $group->{number} is $fault");
 	}
 	else { note("retried: $leader->{name} had no synchronous standby when it was $fault"); }
 	$end_fault->();

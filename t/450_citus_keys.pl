@@ -48,7 +48,7 @@ is($cluster->group(0)->key('config'), '{"ttl":100}', 'and nothing was changed');
 my $offset = $coordinator->log_size;
 $coordinator->{config}{citus}{group} = 3;
 $coordinator->reconfigure;
-ok($coordinator->wait_for_log(qr/citus\.group, scope and namespace cannot be changed/, $offset), 'a reload does not change the group');
+$coordinator->soon_logs('a reload does not change the group', qr/citus\.group, scope and namespace cannot be changed/, $offset);
 
 $cluster->stop_etcd;
 $cluster->is_soon(sub { my $citus = $coordinator->rest('/overview')->{json}{citus} or return; $citus->{is_current} ? 'current' : $citus->{groups}[0]{group} },

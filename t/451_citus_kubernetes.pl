@@ -24,7 +24,7 @@ for my $kind (qw(configmaps endpoints))
 	$store->start;
 
 	$worker->start;
-	ok($worker->wait_for_log(qr/no pod "node2" with the label cluster-name=\S+, the label citus-group=1/), "$kind: a pod needs the label of its group");
+	$worker->soon_logs("$kind: a pod needs the label of its group", qr/no pod "node2" with the label cluster-name=\S+, the label citus-group=1/);
 	$worker->kill9;
 
 	$store->call(PATCH => "pods/$_->{name}", { metadata => { labels => { 'citus-group' => "$_->{group}" } } }) for $cluster->nodes;

@@ -83,8 +83,7 @@ sub switch_over
 	$group->wait_for_leader(is => $new);
 	$citus->wait_for_metadata;
 	settle($group);
-	$_->wait_for_more(5) for @writers;
-	pass("$what: the metadata follows, and clients write");
+	$_->wait_for_more(5) for @writers;    # the metadata follows, and clients write
 	measured(sprintf('%s: %.0f ms without a write, %d errors', $what, $writers[0]->longest_gap($begin_us),
 		scalar grep { $_->{us} > $begin_us } map { $_->errors } @writers));
 	return;

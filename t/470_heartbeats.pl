@@ -48,7 +48,7 @@ my $worker = $cluster->wait_for('the worker', sub { $primary->worker_pid });
 kill 'TERM', $worker;
 $cluster->wait_for('a new worker', sub { ($primary->worker_pid || $worker) != $worker });
 $writer->wait_for_acks(20, after_us => PatroniCluster::now_us() + $ttl * 1e6);
-ok($primary->wait_for_log(qr/outage-heartbeats/), 'without the DCS and one standby, a primary with a new worker accepts writes beyond ttl');
+$primary->soon_logs('without the DCS and one standby, a primary with a new worker accepts writes beyond ttl', qr/outage-heartbeats/);
 is(join(', ', map { "$_->{why} after " . int(($_->{us} - $begin_us) / 1000) . ' ms' } grep { $_->{us} > $begin_us } $writer->errors),
 	'', 'and rejects none') or $cluster->show_logs;
 $cluster->start_etcd;
@@ -84,8 +84,7 @@ $cluster->wait_for_leader(not => $frozen);
 $frozen->thaw;
 $writer->wait_for_more;
 $cluster->wait_until_published;
-wait_until_active($cluster, 3, 20_000);
-pass('a frozen primary is replaced before ttl, and rejoins');
+wait_until_active($cluster, 3, 20_000);    # a frozen primary is replaced before ttl, and rejoins
 is($cluster->lost_writes, 0, 'no acknowledged write is lost');
 
 # --- a dead host ---
@@ -103,7 +102,7 @@ is($cluster->lost_writes, 0, 'after the loss of a host, the other two are the vo
 
 $cluster->edit_config({ heartbeat_timeout => undef });
 $cluster->is_soon(sub { voters($cluster)->{state} }, 'idle', 'the setting is switched off');
-ok($primary->wait_for_sql('SELECT remaining_ms > 60000 FROM patroni.lease'), 'and the fence follows ttl again');
+$primary->soon_true('and the fence follows ttl again', 'SELECT remaining_ms > 60000 FROM patroni.lease');
 $cluster->is_soon(sub { notes($primary) }, 'none', 'status() has no note about it');
 
 # --- the primary and the majority are lost ---

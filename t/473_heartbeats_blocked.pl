@@ -21,8 +21,8 @@ my $primary = wait_until_active($cluster, 3, $timeout_ms);
 my ($standby) = $cluster->standbys;
 my $writer = $cluster->writer(patience_ms => BUSY_MS, interval_ms => 50);
 
-ok($primary->wait_for_sql(q{SELECT bool_or(reason LIKE 'accepts writes for another % responds to heartbeats') FROM patroni.explain()}),
-	'explain() names the bound of the fence');
+$primary->soon_true('explain() names the bound of the fence',
+	q{SELECT bool_or(reason LIKE 'accepts writes for another % responds to heartbeats') FROM patroni.explain()});
 
 # --- replication is blocked, and everything else is up ---
 
@@ -48,7 +48,7 @@ like(join(' ', $cluster->patroni_ctl('list')), qr/Health: degraded.*runs on hear
 
 $standby->stop;
 $standby->start;
-ok($standby->wait_for_sql(q{SELECT status = 'streaming' FROM pg_stat_wal_receiver}), 'a standby that starts follows it');
+$standby->soon_true('a standby that starts follows it', q{SELECT status = 'streaming' FROM pg_stat_wal_receiver});
 
 # --- and replication as well ---
 

@@ -79,7 +79,7 @@ my ($switch) = glob dirname($new->{config}{postgresql}{pgpass}) . '/pgbackrest-*
 
 ok($switch, 'it has access to the repository meanwhile');
 set_hba(@hba);
-ok($new->wait_for_sql($streams), 'it streams again when the link is back');
+$new->soon_true('it streams again when the link is back', $streams);
 $south->wait_for('it no longer reads the archive', sub { !-e $switch });
 
 # A stopped WAL sender is like a lost host: the connection stays open, and the standby waits for it.

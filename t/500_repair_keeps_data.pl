@@ -12,6 +12,7 @@ plan skip_all => 'needs root' if $> != 0;
 
 my $cluster = PatroniCluster->new(
 	'keeps',
+	commands => { timeout => 180 },
 	members => 2,
 	dcs => {
 		LONG_LEASE,

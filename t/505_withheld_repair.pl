@@ -37,8 +37,8 @@ for my $node (@standbys)
 	my $name = $node->{name};
 	my $waits = "needs a new clone, but $cause{$name}; run patroni_ctl reinit";
 
-	ok($node->wait_for_log(qr/not repairing this member without a command: $cause{$name} .*\n.*DETAIL: .*no longer available.*\n.*HINT: .*patroni_ctl reinit \S+ $name/),
-		"$name logs that $cause{$name}");
+	$node->soon_logs("$name logs that $cause{$name}",
+		qr/not repairing this member without a command: $cause{$name} .*\n.*DETAIL: .*no longer available.*\n.*HINT: .*patroni_ctl reinit \S+ $name/);
 	$leader->wait_for_sql("SELECT count(*) = 1 FROM patroni.explain() WHERE member = '$name' AND reason = '$waits'");
 	like(($cluster->patroni_ctl('list'))[2], qr/member "$name" waits for a command: \Q$waits\E/, 'and so does the verdict');
 	is($node->sql('SELECT count(*) FROM orders'), 1000, 'the dropped table can be read there');

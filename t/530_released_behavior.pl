@@ -90,10 +90,9 @@ like(($cluster->patroni_ctl('explain', '-f', 'tsv'))[1], qr/\A\Q$columns\E\nnode
 $node->stop;
 is(($cluster->patroni_ctl({ input => "$scope\nYes I am aware\nnode1\n" }, 'remove', $scope))[0], 0, 'the cluster is removed');
 PatroniCluster::remove_tree($node->{data_directory});
-ok(start_and_wait(), 'and is created again, although the node has had data');
+start_and_wait();    # and is created again, although the node has had data
 is(scalar(() = PatroniCluster::slurp("$etc/pg_hba.conf") =~ /\Q$line\E/g), 1, 'bootstrap.pg_hba is not added twice');
 $store->{order} = [$node];
-ok($cluster->wait_for('the record is gone', sub { !defined $store->get('removed') && $store->get('initialize') }),
-	'the record of the removal is valid for one bootstrap');
+$cluster->soon('the record of the removal is valid for one bootstrap', sub { !defined $store->get('removed') && $store->get('initialize') });
 
 done_testing();

@@ -33,9 +33,9 @@ $cluster->wait_for('the change is written', sub { PatroniCluster::slurp("$node->
 my $offset = $node->log_size;
 my ($status, @said) = $cluster->patroni_ctl('restart', $cluster->{scope}, 'node1', '--force');
 die "the restart failed: @said" if $status != 0 || $said[0] !~ /Success/;
-ok($node->wait_for_log(qr/WARNING:  background worker "autoprewarm \w+" has no slot: "max_worker_processes" is only 2/, $offset),
-	'the server names the parameter');
-ok($cluster->wait_for('the worker runs', sub { $node->worker_pid }), 'the patroni worker has a slot');
+$node->soon_logs('the server names the parameter',
+	qr/WARNING:  background worker "autoprewarm \w+" has no slot: "max_worker_processes" is only 2/, $offset);
+$cluster->soon('the patroni worker has a slot', sub { $node->worker_pid });
 $cluster->wait_for_leader;
 # check skips a server until its member key says that it is running
 $cluster->is_soon(sub { scalar(check() =~ /^node1: background worker "autoprewarm \w+" has no slot: max_worker_processes/m) },

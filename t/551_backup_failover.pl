@@ -149,7 +149,7 @@ if ($ENV{PATRONI_TEST_LONG})
 	my @labels = labels_in($repository, $stanza);
 	my $other = PatroniCluster->new('backups', members => 1, dcs => { LONG_LEASE, backup => { repository => $repository } });
 	$other->start;
-	like($other->nodes->ctl(qw(backup now)), qr/^1 .*belongs to another cluster/s, 'a new cluster of the same name cannot use the stanza');
+	like(($other->nodes)[0]->ctl(qw(backup now)), qr/^1 .*belongs to another cluster/s, 'a new cluster of the same name cannot use the stanza');
 	is_deeply([ labels_in($repository, $stanza) ], \@labels, '... whose backups remain');
 }
 done_testing();

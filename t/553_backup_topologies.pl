@@ -41,7 +41,7 @@ sub test_sites
 	$north->wait_for('south could take over', sub { $old->rest('/metrics')->{content} =~ /^patroni_multisite_can_take_over\S+ 1/m }, every_ms => 500);
 	like($old->ctl(qw(site-switchover --force --target-site south)), qr/^0 /, 'the sites are switched');
 	is(wait_for_backups($south, 3)->{backups}[-1]{type}, 'full', 'the new primary site takes a backup');
-	ok($new->wait_for_log(qr/owns the backup repository: this site is the primary site/), '... into the same stanza, without waiting');
+	$new->soon_logs('... into the same stanza, without waiting', qr/owns the backup repository: this site is the primary site/);
 	$_->stop for $old, $new;
 	return;
 }

@@ -76,8 +76,8 @@ if ($ENV{PATRONI_TEST_LONG})
 	$cluster->wait_until_replayed;
 	is($up->running_versions, "$to $to $to", 'all have the new version');
 	is($_->sql('SELECT count(*), (SELECT max(id) FROM writes) FROM damaged'), '1000|3', "$_->{name} has all rows") for $cluster->nodes;
-	ok($cluster->wait_for('WAL is archived', sub { my @found = glob "$archive/00000001*"; scalar @found }), 'the new archive is used');
-	ok($cluster->wait_for('the change is decoded', sub { PatroniCluster::slurp($cluster->log_beside('consumer')) =~ /id\[bigint\]:3/ }), 'the slot works');
+	$cluster->soon('the new archive is used', sub { my @found = glob "$archive/00000001*"; scalar @found });
+	$cluster->soon('the slot works', qr/id\[bigint\]:3/, sub { PatroniCluster::slurp($cluster->log_beside('consumer')) });
 }
 
 done_testing();

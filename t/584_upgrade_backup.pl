@@ -27,8 +27,8 @@ if ($release < ($to >= 19 ? 59 : 53))
 else
 {
 	like($said, qr/^0 (?!.*cloned).*A full backup starts automatically/s, 'the upgrade succeeds');
-	ok($cluster->wait_for('the backup is complete', sub { PatroniCluster::slurp("$repository/backup/demo/backup.info") =~ /^\S+F=.*"db-id":2/m },
-			timeout => 300), 'the new version has a full backup');
+	$cluster->soon('the new version has a full backup', qr/^\S+F=.*"db-id":2/m, sub { PatroniCluster::slurp("$repository/backup/demo/backup.info") },
+			timeout => 300);
 	is($leader->sql('SELECT archived_count > 0 FROM pg_stat_archiver'), 't', 'and archives WAL');
 }
 

@@ -35,7 +35,7 @@ begin_restore();
 ok(-d "$two->{data_directory}.patroni-staged", 'the backup is beside the data');
 $one->ctl(qw(restore --cancel));
 like($one->ctl('restore'), qr/^1 .*The restore was canceled/s, 'the restore is canceled');
-ok($cluster->wait_for('the backup is removed', sub { !-e "$two->{data_directory}.patroni-staged" }), '... and leaves nothing');
+$cluster->soon('... and leaves nothing', sub { !-e "$two->{data_directory}.patroni-staged" });
 
 # The primary fails instead of shutting down, so its last segment is not archived.
 begin_restore();

@@ -32,7 +32,7 @@ sub becomes
 {
 	my ($node, $role, $name) = @_;
 
-	return ok($node->{cluster}->wait_for("the role is $role", sub { (($node->{cluster}->key_json('backup') // {})->{role} // '') eq $role }, every_ms => 500), $name);
+	return $node->{cluster}->soon($name, sub { (($node->{cluster}->key_json('backup') // {})->{role} // '') eq $role }, every_ms => 500);
 }
 
 sub is_archived { my ($start) = @_; my @files = glob "$repository/archive/*/*/{,*/}$start*"; return @files > 0; }

@@ -46,7 +46,7 @@ like($node->ctl(qw(backup enable --force --retention 30d)), qr/^0 .*30 days.*^  
 is((labels_in($repository, $stanza))[0], $found, '... and --force does not delete it');
 like($node->ctl(qw(backup enable --force --expire-existing)), qr/^0 .*^  $found\nThey will be DELETED/ms, '--expire-existing lists it too');
 ok(!-e "$repository/backup/$stanza/$found", '... and deletes it');
-ok($node->wait_for_log(qr/expired backup $found/), '... which is logged');
+$node->soon_logs('... which is logged', qr/expired backup $found/);
 $cluster->is_soon(sub { reasons_of($node) }, '', '... and ends the complaint');
 
 my $mode = (stat $node->{directory})[2];
@@ -66,8 +66,8 @@ is($rows->[0]{PostgreSQL}, int($node->sql('SHOW server_version_num') / 10000), '
 ok($rows->[0]{'Restorable to'} =~ /^20/ && $rows->[0]{'Restorable to'} lt $rows->[-1]{'Restorable from'}, '... and the ranges');
 
 my $lost = lose_segment();
-ok($cluster->wait_for('the verdict has the gap', sub {
+$cluster->soon('the verdict names a missing segment', sub {
 	grep { $_->{code} eq 'archive_gap' && $_->{message} =~ /$lost/ } @{ $node->rest('/overview')->{json}{health}{reasons} };
-}, every_ms => 500), 'the verdict names a missing segment');
+}, every_ms => 500);
 like($node->ctl(qw(backup list)), qr/archiving: gap/, '... and so does the list');
 done_testing();

@@ -90,7 +90,7 @@ if ($ENV{PATRONI_TEST_LONG})
 {
 	$node->sql('ALTER SYSTEM SET archive_mode = off');
 	$node->ctl(qw(restart --force), $cluster->{scope});
-	ok(await_reason('archive_off'), 'so is a primary that runs without it');
+	await_reason('archive_off');    # so is a primary that runs without it
 	$node->sql('ALTER SYSTEM RESET archive_mode');
 	$node->ctl(qw(restart --force), $cluster->{scope});
 	$cluster->is_soon(sub { reason('archive_off') }, '', '... until its next restart');
@@ -122,7 +122,7 @@ if ($ENV{PATRONI_TEST_LONG})
 	$state->{archive}{checked_at} = 0;
 	$cluster->put_key(backup => JSON::PP::encode_json($state));
 	$node->start;
-	ok($cluster->wait_for('a full backup follows', sub { (labels())[-1] =~ /F$/ }, every_ms => 500), '... and is replaced automatically');
+	$cluster->soon('... and is replaced automatically', qr/F$/, sub { (labels())[-1] }, every_ms => 500);
 
 	$full = wait_for_backups($cluster, scalar labels())->{backups}[-1]{label};
 	$incremental = backup();

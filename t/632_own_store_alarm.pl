@@ -44,6 +44,6 @@ ok(has_alarm(3), 'the alarm of a running member stays');
 
 kill 'KILL', PatroniCluster::process_tree($cluster->{beside}{'store-node3'});
 $cluster->stop_beside('store-node3', 'KILL');
-ok($cluster->wait_for('a write', sub { $store->put(spare => 1) }, every_ms => 300), 'when that member is down, the others accept writes');
+$cluster->soon('when that member is down, the others accept writes', sub { $store->put(spare => 1) }, every_ms => 300);
 
 done_testing();

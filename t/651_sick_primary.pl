@@ -63,8 +63,7 @@ $cluster->wait_for('the command has failed for longer than its timeout', sub { r
 is($standby->findings->{verdict}, 'degraded', 'a failing health command is a reason');
 is($cluster->leader, $leader, '... but no failover while it fails everywhere');
 unlink "$standby->{directory}/sick";
-$cluster->wait_for_leader(is => $standby);
-pass('one that fails only on the primary does');
+$cluster->wait_for_leader(is => $standby);    # one that fails only on the primary does
 $writer->wait_for_more(5);
 $writer->stop;
 is($cluster->lost_writes, 0, 'no acknowledged write is lost');

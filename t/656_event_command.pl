@@ -44,10 +44,9 @@ like($event->{text}, qr/new leader "$two->{name}" \(switchover\); writes stopped
 
 $cluster->settle;
 $writer->wait_for_more(2);
-$cluster->switch_to($one);
-pass('a member whose command hangs hands over');
+$cluster->switch_to($one);    # a member whose command hangs hands over
 unlink "$base/hang";
-ok($two->wait_for_log(qr/event_command exited with exit code 1, for this event: cluster "test-events" has the new leader/), 'a failure is logged');
+$two->soon_logs('a failure is logged', qr/event_command exited with exit code 1, for this event: cluster "test-events" has the new leader/);
 unlink "$base/fail";
 event_to($one->{name}, $one);
 $cluster->settle;
@@ -59,9 +58,9 @@ $one->kill9;
 $event = event_to($two->{name}, $two);
 is_deeply([ @{$event}{qw(from cause)} ], [ $one->{name}, 'lease_expired' ], 'a failover is reported with its cause');
 cmp_ok($event->{without_writes_ms}, '>', 0, '... and its outage');
-ok($cluster->wait_for('the lost member is reported', sub {
+$cluster->soon('the verdict is reported with its reasons', sub {
 	first { $_->{code} =~ /^member_(?:down|unreachable)$/ && $_->{member} eq $one->{name} } map { @{ $_->{reasons} } } grep { $_->{to} eq 'degraded' } events();
-}), 'the verdict is reported with its reasons');
+});
 $writer->stop;
 forget_events();
 
@@ -70,6 +69,6 @@ is(event_to('healthy', $two)->{from}, 'degraded', 'so is the recovery');
 
 $two->{config}{postgresql}{event_command} = "$base/missing --now";
 $two->reconfigure;
-ok($two->wait_for_log(qr/event_command cannot run: ".*missing" is not an executable/), 'a wrong program is reported before it is needed');
+$two->soon_logs('a wrong program is reported before it is needed', qr/event_command cannot run: ".*missing" is not an executable/);
 
 done_testing();

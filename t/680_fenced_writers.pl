@@ -63,7 +63,7 @@ is($reader->selectrow_array('SELECT sum(n) FROM t'), 0, 'a reader stays, and doe
 $cluster->start_etcd;
 $primary->wait_for_sql('SELECT is_open FROM patroni.lease');
 $standby->thaw;
-ok($primary->wait_for_sql('SELECT sum(n) = 1 FROM t'), 'if the primary keeps the lock, the commit completes');
+$primary->soon_true('if the primary keeps the lock, the commit completes', 'SELECT sum(n) = 1 FROM t');
 ok($reader->do('UPDATE t SET n = 3'), 'and the remaining sessions can write');
 
 # --- a successor, and no supervisor that would demote this primary ---

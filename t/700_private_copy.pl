@@ -106,7 +106,7 @@ my ($postmaster) = PatroniCluster::slurp("$data/postmaster.pid") =~ /(\d+)/;
 my ($agent) = PatroniCluster::slurp("/proc/$postmaster/status") =~ /^PPid:\s*(\d+)/m;
 PatroniCluster::slurp("/proc/$agent/cmdline") =~ /copy-agent/ or die 'the server has no agent';
 kill 'KILL', $agent;
-ok(becomes('past', 'stopped'), 'the server does not run without the process that watches the space');
+becomes('past', 'stopped');    # the server does not run without the process that watches the space
 
 # The member's tablespaces now lead into the copy, and into the scratch directory of a verification.
 my $scratch = PatroniCluster::make_directory("$volume/patroni-verify-$cluster->{scope}");

@@ -82,11 +82,11 @@ like($drill->ctl(qw(restore --latest --copy --force)), qr/^0 .*subscription "fee
 	'a rehearsal lists the subscription');
 $production->sql('ALTER SUBSCRIPTION feed DISABLE');
 $publisher->sql('INSERT INTO feed VALUES (2)');
-ok($drill->wait_for_log(qr/worker "$_[^"]*" waits until/), "the worker of $_ is delayed") for 'logical replication', 'pg_cron', 'pg_partman';
+$drill->soon_logs("the worker of $_ is delayed", qr/worker "$_[^"]*" waits until/) for 'logical replication', 'pg_cron', 'pg_partman';
 my $started = start_time($drill);
 $drill->stop;
 $drill->start;
-ok($drill->wait_for_sql("SELECT pg_postmaster_start_time() > '$started' AND NOT pg_is_in_recovery()"), 'the rehearsal is restarted');
+$drill->soon_true('the rehearsal is restarted', "SELECT pg_postmaster_start_time() > '$started' AND NOT pg_is_in_recovery()");
 $drill->{cluster}->wait_for('it leads', sub { $drill->ctl('list') =~ /Leader \| running/ }, every_ms => 500);
 like($drill->ctl(qw(backup enable --force --repository), PatroniCluster::make_directory("$cluster->{base}/own")), qr/^0 /, '... and gets its own repository');
 like($drill->ctl('list'), qr/runs no subscriptions/, '... but remains isolated, which its verdict says');

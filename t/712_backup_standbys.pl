@@ -38,7 +38,7 @@ sub shows
 {
 	my ($command, $pattern, $name) = @_;
 
-	return ok($cluster->wait_for($name, sub { $nodes[0]->ctl(split / /, $command) =~ $pattern }, every_ms => 1500), $name);
+	return $cluster->soon($name, $pattern, sub { $nodes[0]->ctl(split / /, $command) }, every_ms => 1500);
 }
 
 $cluster->mount_disk($small, 64) or die "could not mount a disk\n";
@@ -78,7 +78,7 @@ like($nodes[0]->ctl(qw(switchover --force --candidate), $verifier->{host}), qr/^
 $primary = $verifier;
 $primary->wait_for_log(qr/verification of a backup was interrupted/);
 is(scratch_of($primary), '', '... and removes the files');
-ok($cluster->wait_for('a result', sub { newest()->{Verified} =~ /^\d/ }, every_ms => 1500), 'another standby verifies the backup');
+$cluster->soon('another standby verifies the backup', qr/^\d/, sub { newest()->{Verified} }, every_ms => 1500);
 
 $primary->sql($_) for 'CREATE TABLE broken AS SELECT 1', q{UPDATE pg_class SET relfrozenxid = txid_current()::text::xid WHERE relname = 'broken'};
 archive_segment($primary);
@@ -86,6 +86,6 @@ shows('backup list', qr/\| failed .*Problem: backup \S+ is unusable: it failed v
 edit('verify_interval=7d');
 $primary->sql('DROP TABLE broken');
 like($nodes[0]->ctl(qw(backup now)), qr/^0 .*Success: backup \S+F is/s, 'the next backup is a full one');
-ok($cluster->wait_for('a result', sub { newest()->{Verified} =~ /^\d/ }, every_ms => 1500), '... and is verified at once');
+$cluster->soon('... and is verified at once', qr/^\d/, sub { newest()->{Verified} }, every_ms => 1500);
 shows('list', qr/Health: healthy \(3 of 3/, 'the cluster is healthy again');
 done_testing();

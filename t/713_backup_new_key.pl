@@ -29,10 +29,10 @@ sub new_member
 
 sub with_key
 {
-	my ($id, @arguments) = @_;
+	my ($id, $node, @words) = @_;
 	local @ENV{qw(AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY)} = ($id, "$id secret");
 
-	return (@arguments)->ctl();
+	return $node->ctl(@words);
 }
 
 my $lost = new_member('lost');

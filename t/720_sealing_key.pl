@@ -25,7 +25,7 @@ sub streams
 {
 	my ($node, $what) = @_;
 
-	return ok($cluster->wait_for($what, sub { $one->sql("SELECT state FROM pg_stat_replication WHERE application_name = '$node->{name}'") eq 'streaming' }), $what);
+	return $cluster->soon($what, sub { $one->sql("SELECT state FROM pg_stat_replication WHERE application_name = '$node->{name}'") eq 'streaming' });
 }
 
 # Does the key reveal the text?  Without the check of its tag, GCM is counter mode.

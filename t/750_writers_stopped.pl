@@ -222,7 +222,7 @@ sub try_way
 
 	fail($@) unless $is_done;
 	$repair->();
-	return ok(await("$name is repaired", qr/^0 .*healthy$/s, sub { write_through($route) . summary() }), '... and healthy after the repair');
+	return $hosts->soon("$name is repaired", qr/^0 .*healthy$/s, sub { write_through($route) . summary() });
 }
 
 for my $route (sort keys %ways)

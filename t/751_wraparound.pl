@@ -31,11 +31,11 @@ sub reports
 {
 	my ($verdict, $code, $pattern) = @_;
 
-	return ok($cluster->wait_for("$code matches $pattern", sub {
+	return $cluster->soon("$verdict with $code", sub {
 		my $findings = $leader->findings;
 
 		$findings->{verdict} eq $verdict && ($findings->{$code} // '') =~ $pattern;
-	}, every_ms => 500), "$verdict with $code");
+	}, every_ms => 500);
 }
 
 sub recovers

@@ -160,7 +160,7 @@ my @pushes = pushes();
 
 is(scalar @pushes, 1, 'one process of the window remains');
 kill 'QUIT', grep { PatroniCluster::slurp("/proc/$_/cmdline") =~ /archive-push/ } $primary->pids('server');
-ok($cluster->wait_for('it has ended', sub { !PatroniCluster::is_alive($pushes[0]) }), '... and ends with archive_command');
+$cluster->soon('... and ends with archive_command', sub { !PatroniCluster::is_alive($pushes[0]) });
 remove_obstacle($obstacle);
 catches_up('the primary fills its own gap');
 twin_is_refused(1, $backlog[0], 'the diverged server sends nothing beyond the end of the archive');

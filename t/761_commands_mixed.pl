@@ -28,7 +28,7 @@ for my $pair ([ $new, $old ], [ $old, $new ])
 	$from->sql("SELECT patroni.reload('$to->{name}')") if $from == $new;
 	$from->sql("SELECT patroni.restart('$to->{name}'); SELECT patroni.reinitialize('$to->{name}')");
 	isnt($to->postmaster_pid, $postmaster, "the $from->{release} release restarts the $to->{release} one");
-	ok($cluster->wait_for('the old data is gone', sub { !-e $mark }), 'and reinitializes it');
+	$cluster->soon('and reinitializes it', sub { !-e $mark });
 	$cluster->settle;
 }
 

@@ -53,7 +53,7 @@ subtest 'one site' => sub {
 };
 
 subtest 'two sites' => sub {
-	my $witness = PatroniCluster->new('witness', commands => { timeout => 300 }, members => 0);
+	my $witness = PatroniCluster->new('witness', members => 0);
 	my $site = sub {
 		my ($name) = @_;
 

@@ -74,26 +74,25 @@ like($nodes[2]->ctl(qw(backup points -f tsv)), qr/^0 .*\t0,1\n.*^$point->{name}\
 
 # This holder has no process, so it is not noticed beforehand.
 $nodes[1]->sql(q{BEGIN; LOCK pg_dist_transaction IN ROW SHARE MODE; PREPARE TRANSACTION 'holder'}, database => 'citus');
-ok(wait_for_failure(qr/could not lock.*group 1/), 'an attempt gives up a lock that a worker does not grant');
-$ledger->wait_for_transfers(20);
-pass('... and distributed commits continue');
+wait_for_failure(qr/could not lock.*group 1/);    # an attempt gives up a lock that a worker does not grant
+$ledger->wait_for_transfers(20);    # and distributed commits continue
 $nodes[1]->sql(q{ROLLBACK PREPARED 'holder'}, database => 'citus');
 
 my $release = hold_lock($nodes[1], 'pg_dist_transaction');
-ok(wait_for_failure(qr/group 1: a long transaction of process \d+/), "no lock is requested behind a worker's long transaction");
+wait_for_failure(qr/group 1: a long transaction of process \d+/);    # no lock is requested behind a worker's long transaction
 $release->();
 wait_for_point();
 
 $release = hold_lock($nodes[0], 'pg_dist_node');
-ok(wait_for_failure(qr/group 0: a long transaction of process \d+/), "... or the coordinator's");
-ok($citus->wait_for('the verdict', sub { reasons_of($nodes[0]) eq 'backup_overdue' }, every_ms => 1000), '... and the verdict reports a lasting failure');
+wait_for_failure(qr/group 0: a long transaction of process \d+/);    # or the coordinator's
+$citus->soon('... and the verdict reports a lasting failure', sub { reasons_of($nodes[0]) eq 'backup_overdue' }, every_ms => 1000);
 $release->();
 $ledger->stop;
 $ledger->check('no transfer was lost');
 
 like($nodes[0]->ctl(qw(backup now)), qr/^0 .*(?:Success: backup.*){3}Success: all groups/s, '"backup now" covers all groups');
 is(scalar @{ $citus->group(2)->key_json('backup')->{backups} }, 2, '... also the last');
-ok($citus->wait_for('the verdict', sub { reasons_of($nodes[0]) eq '' }, every_ms => 500), '... and the reason is gone');
+$citus->soon('... and the reason is gone', sub { reasons_of($nodes[0]) eq '' }, every_ms => 500);
 like($nodes[0]->ctl(qw(backup now --group 1)), qr/^0 (?!.*Group).*Success: backup/s, '--group names one');
 like($nodes[0]->ctl(qw(backup verify)), qr/^0 .*(?:Group \d:.*was restored and checked.*){3}/s, '"backup verify" checks all groups on this node');
 ok($citus->group(2)->key_json('backup')->{verification}{at}, '... and records that in each');

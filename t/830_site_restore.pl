@@ -135,7 +135,7 @@ else
 	$n_before = n_backups();
 	$primary->kill9;
 	is(join('', $sites->rows_of($sites->insert('south', 4))), '[1,3,4]', 'the standby site takes over with the restored data');
-	ok($sites->wait_for('it has taken a backup', sub { n_backups() > $n_before }), '... and takes a backup');
+	$sites->soon('... and takes a backup', sub { n_backups() > $n_before });
 }
 
 done_testing();

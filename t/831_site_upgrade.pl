@@ -44,7 +44,7 @@ sub archive_command { return $south->key_json('config')->{postgresql}{parameters
 sub all_rows { return join ' ', $sites->rows_of(@nodes); }
 sub versions { my (@of) = @_; return join ' ', map { $_->sql(q{SELECT current_setting('server_version_num')::int / 10000}) } @of; }
 sub leftovers { my ($version) = @_; return join ' ', map { glob "$_->{directory}/{$version/data,*/*.patroni-plan*,*/*.patroni-work*}" } @nodes; }
-sub has_none { my ($version, $what) = @_; return ok($sites->wait_for($what, sub { !grep { -e } split ' ', leftovers($version) }), $what); }
+sub has_none { my ($version, $what) = @_; return $sites->soon($what, sub { !grep { -e } split ' ', leftovers($version) }); }
 
 # Tell the nodes which data directories are in use.
 sub find_directories

@@ -40,7 +40,7 @@ my $former = $sites->key_json('sites_operation');
 	$north->put_key('sites_operation', encode_json({ %$former, id => 'later', stage => 'check', number => 0, members => [], reports => {}, former => $former }));
 }
 $_->start for $south->nodes;
-ok($sites->wait_for("$_->{name} names the command", sub { $_->log_text(0) =~ /waits for its replacement; .*: patroni_ctl site-rebuild \[Rule/ }), "$_->{name} names the command")
+$sites->soon("$_->{name} names the command", qr/waits for its replacement; .*: patroni_ctl site-rebuild \[Rule/, sub { $_->log_text(0) })
   for $south->nodes;
 like($standby->ctl(qw(site-rebuild --force)), qr/^0 .*Success: all members of this site receive WAL/s, 'the command succeeds');
 $sites->insert('north', 3);

@@ -46,7 +46,7 @@ sub operate
 	my $table = $kind =~ s/\W/_/gr;
 
 	$writer->wait_for_leader->sql("CREATE TABLE $table ()");
-	ok($_->wait_for_sql("SELECT to_regclass('$table') IS NOT NULL"), "$kind: $_->{name} has a new commit") for @readers;
+	$_->soon_true("$kind: $_->{name} has a new commit", "SELECT to_regclass('$table') IS NOT NULL") for @readers;
 	return;
 }
 
@@ -138,7 +138,7 @@ sub citus_group
 	$citus->start;
 	$citus->wait_for_metadata;
 	operate('Citus worker', $worker, $worker, $worker->nodes);
-	return ok($citus->wait_for_metadata, 'the metadata names the leaders');
+	return $citus->wait_for_metadata;
 }
 
 standby_cluster();

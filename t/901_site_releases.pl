@@ -88,7 +88,7 @@ start_with($node{$standby}, 'new');
 my $offset = $node{$standby}->log_size;
 like(restore('--other-site-is-off'), qr/^0 .*Success: the cluster is restored/s, 'a restore from the old release can skip the check');
 pop @rows;
-ok($node{$standby}->wait_for_log(qr/the order in the witness DCS is refused/, $offset), '... and the new release refuses its order');
+$node{$standby}->soon_logs('... and the new release refuses its order', qr/the order in the witness DCS is refused/, $offset);
 $node{$standby}->stop;
 start_with($node{$standby}, 'old');
 have_all_rows('... which the old release then follows');

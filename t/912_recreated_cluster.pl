@@ -43,7 +43,7 @@ sub waits_for
 	my $offset = $node->log_size;
 
 	$node->start;
-	return ok($node->wait_for_log(qr/the DCS has lost its data, and member "$other->{name}" is down/, $offset), $name);
+	return $node->soon_logs($name, qr/the DCS has lost its data, and member "$other->{name}" is down/, $offset);
 }
 
 $cluster->start;
@@ -82,7 +82,7 @@ remove_with('patronictl');
 rename $data, "$data.away" or die "could not move the data directory: $!\n";
 waits_for($standby, $primary, 'a standby waits for the last primary');
 $primary->start;
-ok($cluster->wait_for('the reason', sub { $standby->ctl(qw(explain -f tsv)) =~ /$primary->{name}"+ has no data/ }), '... also if that is empty');
+$cluster->soon('... also if that is empty', qr/$primary->{name}"+ has no data/, sub { $standby->ctl(qw(explain -f tsv)) });
 $_->stop for $primary, $standby;
 PatroniCluster::remove_tree($_->{data_directory}) for $primary, $standby;
 rename "$data.away", $data or die "could not move the data directory: $!\n";
@@ -95,7 +95,7 @@ remove_with('patroni_ctl');
 PatroniCluster::remove_tree($one->{data_directory});
 $two->start;
 is($cluster->wait_for_leader->sql('TABLE t'), 42, '... lets any member begin');
-ok($cluster->wait_for('the key is gone', sub { !defined $cluster->key('removed') }), '... once');
+$cluster->soon('... once', sub { !defined $cluster->key('removed') });
 $one->start;
 
 stop_all();

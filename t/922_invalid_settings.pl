@@ -18,14 +18,14 @@ sub reports
 {
 	my ($node, $code, $pattern, $name) = @_;
 
-	return ok($cluster->wait_for($name, sub { ($node->findings->{$code} // '') =~ /"$node->{name}".*$pattern/ }, every_ms => 200), $name);
+	return $cluster->soon($name, qr/"$node->{name}".*$pattern/, sub { $node->findings->{$code} }, every_ms => 200);
 }
 
 sub reports_nothing
 {
 	my ($name) = @_;
 
-	return ok($cluster->wait_for($name, sub { $one->findings->{verdict} eq 'healthy' }, every_ms => 200), $name);
+	return $cluster->soon($name, sub { $one->findings->{verdict} eq 'healthy' }, every_ms => 200);
 }
 
 $cluster->start;
@@ -75,8 +75,8 @@ $two->sql(q{SELECT pg_create_logical_replication_slot('feed', 'pgoutput')});
 edit('wal_level=replica');
 reports($two, 'setting_invalid', qr/"feed" needs wal_level/, 'a value that excludes an existing slot is reported');
 like(edit('wal_level=logical', 'session_preload_libraries=auto_explan'), qr/every new session fails/, 'edit-config warns of a library for sessions');
-ok($cluster->wait_for('the reason', sub { $one->ctl('list') =~ /auto_explan/ }, every_ms => 500), '... and the verdict names it');
+$cluster->soon('... and the verdict names it', qr/auto_explan/, sub { $one->ctl('list') }, every_ms => 500);
 unlike(edit('session_preload_libraries=auto_explain'), qr/not installed/, 'the right name gets no warning');
-ok($cluster->wait_for('no reason', sub { $one->ctl('list') !~ /cannot start with/ }, every_ms => 500), '... and no reason');
+$cluster->soon('... and no reason', sub { $one->ctl('list') !~ /cannot start with/ }, every_ms => 500);
 
 done_testing();

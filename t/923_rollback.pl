@@ -79,8 +79,7 @@ sub continues
 	$cluster->wait_for_leader(is => $leader);
 	is($leader->sql('SELECT count(*) FROM t'), $rows, "$name: the cluster has the rows of the snapshot");
 	cmp_ok(timeline_of($leader), '>', $highest, '... on an unused timeline');
-	ok($cluster->wait_for('the note', sub { ($leader->findings->{rolled_back} // '') =~ /later commits on timeline $highest,/ }, every_ms => 300),
-		'... and the verdict names the later commits');
+	$cluster->soon('... and the verdict names the later commits', qr/later commits on timeline $highest,/, sub { $leader->findings->{rolled_back} }, every_ms => 300);
 	$_->start for grep { !$_->is_started } $one, $two;
 	$cluster->wait_until_streaming;
 	return $leader;

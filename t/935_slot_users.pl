@@ -68,7 +68,7 @@ $primary->sql(q{SELECT pg_drop_replication_slot('newer')});
 create_on_standby($_) for qw(own second dropped);
 like(on_standby(q{SELECT data FROM pg_logical_slot_peek_changes('feed', NULL, NULL)}), qr/^0 .*'first'.*WARNING.*It is a copy/s, 'by default, a copy can be read with a warning');
 $cluster->run_beside('reader', [ qw(pg_recvlogical -d postgres -U postgres --start -S feed -f - -h), $cluster->{sockets}, '-p', $standby->{port} ]);
-ok($cluster->wait_for('the copy is streamed', sub { PatroniCluster::slurp($cluster->log_beside('reader')) =~ /It is a copy.*'first'/s }), 'also by a walsender');
+$cluster->soon('also by a walsender', qr/It is a copy.*'first'/s, sub { PatroniCluster::slurp($cluster->log_beside('reader')) });
 $cluster->stop_beside('reader');
 
 $standby->sql('ALTER SYSTEM SET patroni.protect_slot_copies = on; SELECT pg_reload_conf()');
@@ -161,6 +161,6 @@ my $pings = pings();
 $cluster->wait_for('the other consumer is still asked', sub { pings() > $pings + 20 });
 unlike($primary->log_text, qr/advancing replication slot|no further changes for replication slot "second"/, 'no slot is advanced, and an unconfirmed change is waited for');
 $cluster->stop_beside('second');
-ok($cluster->wait_for('the server has stopped', sub { !PatroniCluster::is_alive($postmaster) }), 'a consumer that has confirmed its changes does not block the shutdown');
+$cluster->soon('a consumer that has confirmed its changes does not block the shutdown', sub { !PatroniCluster::is_alive($postmaster) });
 
 done_testing();
