@@ -18,12 +18,12 @@ my $writer = $cluster->writer;
 
 # --- restart ---
 
-my $before = $two->sql('SELECT pg_postmaster_start_time()');
+my $before = $two->started_at;
 like($leader->sql("SELECT patroni.restart('$two->{name}')"), qr/restart/, 'a standby is restarted from the leader');
 $two->wait_for_sql("SELECT pg_postmaster_start_time() > '$before'");
 $cluster->settle;
 
-$before = $leader->sql('SELECT pg_postmaster_start_time()');
+$before = $leader->started_at;
 my $timeline = $leader->sql('SELECT timeline_id FROM pg_control_checkpoint()');
 my $begin_us = PatroniCluster::now_us();
 $two->sql("SELECT patroni.restart('$leader->{name}')");
@@ -33,7 +33,7 @@ is($leader->sql('SELECT timeline_id FROM pg_control_checkpoint()'), $timeline, '
 $writer->wait_for_acks(20, after_us => $begin_us + 1e6);
 $cluster->settle;
 
-$before = $leader->sql('SELECT pg_postmaster_start_time()');
+$before = $leader->started_at;
 $leader->try_sql('SELECT patroni.restart()');
 $leader->wait_for_sql("SELECT pg_postmaster_start_time() > '$before' AND NOT pg_is_in_recovery()");
 $cluster->wait_for_leader(is => $leader);
@@ -41,10 +41,10 @@ $cluster->settle;    # the leader restarts itself, and leads
 
 my ($status, $out, $err) = $leader->try_sql("SELECT patroni.restart('nobody')");
 like($err, qr/There is no member "nobody"/, 'nobody cannot be restarted');
-$before = $two->sql('SELECT pg_postmaster_start_time()');
+$before = $two->started_at;
 ($status, undef, $err) = $leader->try_sql("SELECT patroni.restart('$two->{name}', pending => true)");
 isnt($status, 0, 'without a pending restart none is done') or diag($err);
-is($two->sql('SELECT pg_postmaster_start_time()'), $before, 'really');
+is($two->started_at, $before, 'really');
 
 # --- a setting that needs a restart ---
 
@@ -55,7 +55,7 @@ is($leader->sql("SHOW max_connections"), '100', 'a setting that needs a restart 
 # The standbys first: a standby with less than its primary stops replaying.
 for my $node ($two, $three, $leader)
 {
-	$before = $node->sql('SELECT pg_postmaster_start_time()');
+	$before = $node->started_at;
 	($node == $two ? $three : $two)->sql("SELECT patroni.restart('$node->{name}', pending => true)");
 	$node->wait_for_sql("SELECT pg_postmaster_start_time() > '$before'");
 	$cluster->wait_for_leader(is => $leader);

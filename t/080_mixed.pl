@@ -37,7 +37,6 @@ sub patronictl
 
 sub patroni_ctl { ($status, $out, $err) = $cluster->patroni_ctl(@_); return $out; }
 sub seen { diag("status $status\n$out\n$err"); return; }
-sub member { my ($node) = @_; return $cluster->key_json("members/$node->{name}") // {}; }
 
 sub is_checked
 {
@@ -97,7 +96,7 @@ sub switch_to
 
 # --- configuration, with a leader of ours and of Patroni ---
 
-sub pending { return join ',', map { $_->{name} } grep { member($_)->{pending_restart} } $theirs, $ours; }
+sub pending { return join ',', map { $_->{name} } grep { $_->member_key->{pending_restart} } $theirs, $ours; }
 
 sub change_configuration
 {
@@ -152,14 +151,14 @@ sub pause_and_resume
 
 	$pause->('pause', $scope, '--wait');
 	like($out, $waited, "$what: paused") or seen;
-	$cluster->soon('and both say so in their keys', sub { 2 == grep { member($_)->{pause} } $theirs, $ours });
+	$cluster->soon('and both say so in their keys', sub { 2 == grep { $_->member_key->{pause} } $theirs, $ours });
 	# without its key the primary stays one, and takes it again
 	$cluster->delete_key('leader');
 	$cluster->wait_for('the key is there again', sub { ($cluster->key('leader') // '') eq $leader->{name} });
 	$writer->wait_for_acks(20, after_us => PatroniCluster::now_us(), from => $leader);    # without its key the primary stays one
 	$resume->('resume', $scope, '--wait');
 	like($out, $waited, "$what: resumed") or seen;
-	$cluster->wait_for('both say so', sub { !grep { member($_)->{pause} } $theirs, $ours });
+	$cluster->wait_for('both say so', sub { !grep { $_->member_key->{pause} } $theirs, $ours });
 }
 
 # --- a scheduled switchover, in both directions ---
@@ -190,7 +189,7 @@ sub set_tags
 	$node->{config}{tags} = \%tags;
 	$node->reconfigure;
 	$cluster->wait_for("the tags of $node->{name} are in the store", sub {
-		JSON::PP->new->canonical->encode(member($node)->{tags} // {}) eq JSON::PP->new->canonical->encode(\%tags);
+		JSON::PP->new->canonical->encode($node->member_key->{tags} // {}) eq JSON::PP->new->canonical->encode(\%tags);
 	});
 	$cluster->wait_for('both know them', sub {
 		2 == grep {
@@ -239,11 +238,11 @@ reinitialize($ours, \&patronictl);
 # --- switchover while the cluster is paused, there and back ---
 
 patroni_ctl('pause', $scope, '--wait');
-$cluster->wait_for('both are paused', sub { 2 == grep { member($_)->{pause} } $theirs, $ours });
+$cluster->wait_for('both are paused', sub { 2 == grep { $_->member_key->{pause} } $theirs, $ours });
 switch_to($ours, \&patronictl);
 switch_to($theirs, \&patroni_ctl);
 patronictl('resume', $scope, '--wait');
-$cluster->wait_for('both have resumed', sub { !grep { member($_)->{pause} } $theirs, $ours });
+$cluster->wait_for('both have resumed', sub { !grep { $_->member_key->{pause} } $theirs, $ours });
 
 # --- ours leads ---
 

@@ -32,8 +32,6 @@ my $cluster = PatroniCluster->new('migrate', dcs => { ttl => 20, loop_wait => 1,
 my ($first, $second, $third) = $cluster->nodes;
 my $scope = $cluster->{scope};
 
-sub member { my ($node) = @_; return $cluster->key_json("members/$node->{name}") // {}; }
-
 # As the page says: "patronictl list" shows all as running or streaming, without lag.
 sub wait_until_listed
 {
@@ -41,7 +39,7 @@ sub wait_until_listed
 
 	$cluster->wait_until_streaming;
 	$cluster->wait_for('all members are known to run', sub {
-		3 == grep { (member($_)->{state} // '') =~ /^(running|streaming)$/ } $cluster->nodes;
+		3 == grep { ($_->member_key->{state} // '') =~ /^(running|streaming)$/ } $cluster->nodes;
 	});
 	$cluster->wait_for("$program list shows all members without lag", sub {
 		my ($status, $out) = $cluster->$program('list', '-f', 'json');

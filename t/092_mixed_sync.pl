@@ -27,7 +27,6 @@ sub patronictl { ($status, $out, $err) = $cluster->patronictl(@_); return $out; 
 sub patroni_ctl { ($status, $out, $err) = $cluster->patroni_ctl(@_); return $out; }
 sub seen { diag("status $status\n$out\n$err"); return; }
 sub other { my ($node) = @_; return $node == $ours ? $theirs : $ours; }
-sub member { my ($node) = @_; return $cluster->key_json("members/$node->{name}") // {}; }
 sub start { my ($node) = @_; $node->start($node == $theirs ? (program => 'patroni') : ()); return; }
 
 $cluster->start_etcd;
@@ -158,12 +157,12 @@ sub outage
 	my $answer;
 	$cluster->wait_for("$standby->{name} knows the leader", sub {
 		$answer = $standby->rest('/failsafe', method => 'POST', auth => 'operator:ctl%20secret', body => {
-			name => $leader->{name}, conn_url => member($leader)->{conn_url}, api_url => member($leader)->{api_url}, slots => {} });
+			name => $leader->{name}, conn_url => $leader->member_key->{conn_url}, api_url => $leader->member_key->{api_url}, slots => {} });
 		return $answer->{status} == 200;
 	}, every_ms => 200, or_undef => 1);
 	is("$answer->{status} $answer->{content}", '200 Accepted', "$what: the other accepts POST /failsafe");
 	is($leader->rest('/failsafe', method => 'POST', auth => 'operator:ctl%20secret', body => {
-		name => $standby->{name}, conn_url => member($standby)->{conn_url}, api_url => member($standby)->{api_url} })->{status},
+		name => $standby->{name}, conn_url => $standby->member_key->{conn_url}, api_url => $standby->member_key->{api_url} })->{status},
 		500, 'the leader does not');
 	my $begin_us = PatroniCluster::now_us();
 	$cluster->stop_etcd;

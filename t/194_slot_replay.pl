@@ -11,7 +11,7 @@ my $cluster = PatroniCluster->new('replay', members => 2, parameters => { wal_le
 $cluster->start;
 my $leader = $cluster->settle;
 my ($standby) = $cluster->standbys;
-my $started = $standby->sql('SELECT pg_postmaster_start_time()');
+my $started = $standby->started_at;
 
 # Without feedback a copy remains temporary, which it otherwise is for a few seconds.
 $standby->sql('ALTER SYSTEM SET hot_standby_feedback = off; SELECT pg_reload_conf()');
@@ -42,7 +42,7 @@ $cluster->wait_for('replay has reached DROP DATABASE', sub {
 });
 kill 'CONT', $copier;
 wait_for_replay();
-is($standby->sql('SELECT pg_postmaster_start_time()'), $started, 'the standby survives DROP DATABASE during the copy');
+is($standby->started_at, $started, 'the standby survives DROP DATABASE during the copy');
 
 # The primary removes catalog rows that the copy needs, and then its consumer advances.
 my $advance = q{CHECKPOINT; SELECT pg_replication_slot_advance('feed', pg_current_wal_lsn());};

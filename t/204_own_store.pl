@@ -78,7 +78,7 @@ $two->soon_logs('a reload alone changes no store', qr/only while the cluster is 
 for my $to ($outside, $store)
 {
 	my $leader = $cluster->wait_for_leader;
-	my $started = $leader->sql('SELECT pg_postmaster_start_time()');
+	my $started = $leader->started_at;
 	my $log = $cluster->log_beside('move');
 
 	$cluster->wait_for('no member is in that store', sub { !grep { $to->get("members/$_->{name}") } $one, $two }, every_ms => 300);
@@ -94,7 +94,7 @@ for my $to ($outside, $store)
 	$cluster->stop_beside('move');
 	$cluster->{store} = $to;
 	my (undef, $standby) = settle($cluster, 'a move');
-	is($leader->sql('SELECT pg_postmaster_start_time()'), $started, 'the primary has run all the time');
+	is($leader->started_at, $started, 'the primary has run all the time');
 	$cluster->switch_to($standby);
 	settle($cluster, 'a switchover there');
 }

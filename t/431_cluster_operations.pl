@@ -37,8 +37,7 @@ sub call
 	return "$answer->{status} $answer->{content}";
 }
 
-sub record { return $cluster->key_json('rolling') // {}; }
-sub start_times { my (@nodes) = @_; return join ' ', map { $_->sql('SELECT pg_postmaster_start_time()') } @nodes; }
+sub start_times { my (@nodes) = @_; return join ' ', map { $_->started_at } @nodes; }
 
 # --- requests that change nothing ---
 
@@ -69,7 +68,7 @@ $cluster->wait_for('the member has seen the failure', sub { ($one->rest('/rollin
 kill 'QUIT', $leader->{supervisor_pid};
 $leader->wait_for_exit;
 is(call('POST', '/rolling_restart'), '202 rolling restart accepted', 'REST begins a rolling restart');
-$cluster->is_soon(sub { record()->{message} }, qq(waiting for "$leader->{name}" to respond), 'it says what it waits for');
+$cluster->is_soon(sub { $cluster->operation->{message} }, qq(waiting for "$leader->{name}" to respond), 'it says what it waits for');
 like(call('POST', '/stop_cluster'), qr/^409 .*A rolling restart is in progress/, 'a second operation is refused');
 $two->wait_for_sql(q{SELECT state = 'running' AND message LIKE '%to respond' FROM patroni.rolling});
 is($two->sql('SELECT patroni.cancel_rolling_restart()'), 'canceled', 'SQL cancels it');

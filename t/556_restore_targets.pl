@@ -45,10 +45,10 @@ sub restores_to
 sub is_refused
 {
 	my ($reason, @words) = @_;
-	my $started = $node->sql('SELECT pg_postmaster_start_time()');
+	my $started = $node->started_at;
 
 	like($node->ctl(qw(restore --force), @words), qr/^1 .*$reason.*Nothing was changed/s, "restore @words is refused");
-	is($node->sql('SELECT pg_postmaster_start_time()'), $started, '... while the primary keeps running');
+	is($node->started_at, $started, '... while the primary keeps running');
 	is(join('', glob "$node->{directory}/{,*/}*patroni-staged"), '', '... and nothing is left');
 	return;
 }

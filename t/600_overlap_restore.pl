@@ -13,15 +13,13 @@ my $cluster = backed_up_cluster('overlap', members => 2, dcs => { ttl => 60, loo
 my $scope = $cluster->{scope};
 my ($one, $two) = $cluster->nodes;
 
-sub record { return $cluster->key_json('rolling') // {}; }
-
 # Without its supervisor, the standby keeps the restore in its checks.
 sub begin_restore
 {
 	kill 'QUIT', $two->{supervisor_pid};
 	$two->wait_for_exit;
 	$cluster->run_beside('restore', [ $ENV{PATRONI_CTL}, '-c', $one->{yaml}, qw(restore --latest --force) ]);
-	$cluster->wait_for('the restore has begun', sub { (record()->{state} // '') eq 'running' && record()->{message} }, every_ms => 200);
+	$cluster->wait_for('the restore has begun', sub { ($cluster->operation->{state} // '') eq 'running' && $cluster->operation->{message} }, every_ms => 200);
 	$cluster->stop_beside('restore', 'KILL');
 	return;
 }
@@ -30,7 +28,7 @@ sub pause_during_checks
 {
 	like($one->ctl('pause'), qr/^0 Success/, 'an operator can pause the cluster during the checks');
 	$two->start;
-	return $cluster->wait_for('the restore waits', sub { record()->{message} =~ /an operator's pause/ }, every_ms => 200);
+	return $cluster->wait_for('the restore waits', sub { $cluster->operation->{message} =~ /an operator's pause/ }, every_ms => 200);
 }
 
 $one->sql('CREATE EXTENSION IF NOT EXISTS patroni_bgw; CREATE TABLE kept AS SELECT 42');
@@ -52,7 +50,7 @@ for my $call ([ DELETE => '/rolling_restart' ], [ POST => '/switchover', { leade
 
 	like("$answer->{status} $answer->{content}", qr/^409 .*A restore is in progress/, "so is @$call[0, 1]");
 }
-ok(!record()->{cancel}, 'none of them has canceled the restore');
+ok(!$cluster->operation->{cancel}, 'none of them has canceled the restore');
 
 pause_during_checks();
 like($one->ctl(qw(restore --cancel)), qr/^0 /, 'the restore is canceled');
@@ -63,7 +61,7 @@ like($one->ctl(qw(resume --wait)), qr/^0 /, 'the operator ends it');
 begin_restore();
 pause_during_checks();
 like($one->ctl('resume'), qr/^0 Success/, '... and resume it');
-$cluster->wait_for('the restore has paused the cluster', sub { record()->{own_pause} eq 'owned' });
+$cluster->wait_for('the restore has paused the cluster', sub { $cluster->operation->{own_pause} eq 'owned' });
 $two->freeze('supervisor');
 like($one->ctl('resume'), qr/^1 .*A restore is in progress/s, 'the pause of the restore cannot be ended');
 $two->thaw;

@@ -14,18 +14,16 @@ my $cluster = $up->{cluster};
 my $leader = $cluster->leader;
 my ($kept, $other) = $cluster->standbys;
 
-sub record { return $cluster->key_json('rolling') // {}; }
-
 like($up->ctl(qw(upgrade --force --no-wait --timeout 300 --to), $up->{to}, '--keep', $kept->{name}), qr/^0 /, 'the upgrade begins');
 like($up->ctl('pause'), qr/^0 Success/, 'an operator pauses the cluster during its checks');
-$cluster->wait_for('the upgrade waits', sub { (record()->{message} // '') =~ /an operator's pause/ }, every_ms => 500, timeout => 300);
+$cluster->wait_for('the upgrade waits', sub { ($cluster->operation->{message} // '') =~ /an operator's pause/ }, every_ms => 500, timeout => 300);
 like($up->ctl(qw(upgrade --no-wait), @$_), qr/^1 .*options .* differ.*In effect: --to $up->{to} --keep '$kept->{name}' --timeout 300/s, "@$_ is refused")
   for [ '--to', $up->{to}, '--keep', $other->{name} ], [ qw(--to 98 --keep), $kept->{name} ];
 like($up->ctl(@$_), qr/^1 .*A major upgrade is in progress/s, "$_->[0] is refused")
   for [ qw(reinit --force demo), $other->{name} ], [ qw(node remove --force), $other->{name} ], [qw(restart demo --rolling --cancel)];
 like(($leader->try_sql('SELECT patroni.cancel_rolling_restart()'))[2], qr/A major upgrade is in progress/, 'SQL does not cancel it');
 like($up->ctl('resume'), qr/^0 Success/, 'the operator resumes the cluster');
-$cluster->wait_for('the upgrade has paused the cluster', sub { (record()->{own_pause} // '') eq 'owned' });
+$cluster->wait_for('the upgrade has paused the cluster', sub { ($cluster->operation->{own_pause} // '') eq 'owned' });
 like($up->ctl('resume'), qr/^1 .*A major upgrade is in progress/s, 'the pause of the upgrade cannot be ended');
 is($up->wait_for_end->{state}, 'done', 'the upgrade succeeds');
 

@@ -20,15 +20,13 @@ my $cluster = do {
 };
 my ($one, $two) = $cluster->nodes;
 
-sub record { return $cluster->key_json('rolling') // {}; }
-
 sub begin_restore
 {
 	my ($release, $node, @words) = @_;
-	my $last = record()->{id} // '';
+	my $last = $cluster->operation->{id} // '';
 
 	$cluster->run_beside('restore', [ programs_of($release) . '/patroni_ctl', '-c', $node->{yaml}, qw(restore --force), @words ]);
-	$cluster->wait_for('the restore has begun', sub { (record()->{id} // '') ne $last && record()->{message} }, every_ms => 200);
+	$cluster->wait_for('the restore has begun', sub { ($cluster->operation->{id} // '') ne $last && $cluster->operation->{message} }, every_ms => 200);
 	$cluster->stop_beside('restore', 'KILL');
 	return;
 }
@@ -51,7 +49,7 @@ $one->sql('INSERT INTO commits VALUES (2)');
 like($one->ctl(qw(reinit --force --delta), $cluster->{scope}, $two->{name}), qr/^1 .*upgrade it, or omit --delta/s, 'an old member would ignore --delta');
 
 begin_until_recovery('old', $two, @target);
-ok(!record()->{reports}, 'the record is that of version 1.4');
+ok(!$cluster->operation->{reports}, 'the record is that of version 1.4');
 $_->kill9 for $one, $two;
 unlink $cluster->{gate};
 $_->remove_traces for $one, $two;
@@ -70,7 +68,7 @@ $two->wait_for_log(qr/received fast shutdown request/, $offset);
 my $config = $cluster->key_json('config');
 delete $config->{pause};
 $cluster->put_key('config', JSON::PP::encode_json($config));
-$cluster->wait_for('the restore is undone', sub { record()->{phase} ne 'stop' });
+$cluster->wait_for('the restore is undone', sub { $cluster->operation->{phase} ne 'stop' });
 kill 'CONT', $checkpointer;
 like($one->ctl('restore'), qr/^1 .*the cluster was resumed.*has returned to the old data/s, 'a resumed cluster is not restored');
 $cluster->settle;
@@ -78,8 +76,8 @@ $cluster->settle;
 my $primary = $cluster->wait_for_leader;
 my ($standby) = $cluster->standbys;
 begin_until_recovery('new', $standby, @target, qw(--timeout 25));
-$cluster->wait_for('the timeout has passed', sub { time > record()->{began_ms}{recover} / 1000 + 30 }, every_ms => 1000);
-is(record()->{phase}, 'recover', 'a slow recovery continues');
+$cluster->wait_for('the timeout has passed', sub { time > $cluster->operation->{began_ms}{recover} / 1000 + 30 }, every_ms => 1000);
+is($cluster->operation->{phase}, 'recover', 'a slow recovery continues');
 $standby->kill9;
 unlink $cluster->{gate};
 like($primary->ctl('restore'), qr/^1 .*$standby->{name}: it does not respond.*has not returned/s, 'without the restoring member, the restore ends');

@@ -29,8 +29,6 @@ my $restored = qr/^0 .*Success: the cluster is restored$/ms;
 
 local $PatroniCluster::default_timeout = 300;    ## no critic (ProhibitPackageVars)
 
-sub record { my ($group) = @_; return $citus->group($group)->key_json('rolling') // {}; }
-
 sub wait_for_groups
 {
 	my ($count) = @_;
@@ -43,14 +41,14 @@ sub wait_for_groups
 sub begin_restore
 {
 	my ($node, @words) = @_;
-	my $last = record(0)->{id} // '';
+	my $last = $citus->group(0)->operation->{id} // '';
 
 	$citus->run_beside('restore', [ $ENV{PATRONI_CTL}, '-c', $node->{yaml}, qw(restore --force), @words ]);
 	$citus->wait_for('the restore has begun', sub {
 		my $said = PatroniCluster::slurp($citus->log_beside('restore'));
 
 		die "the restore was refused: $said\n" if $said =~ /^Error/m;
-		return (record(2)->{id} // '') ne $last;
+		return ($citus->group(2)->operation->{id} // '') ne $last;
 	}, every_ms => 200);
 	$citus->stop_beside('restore', 'KILL');
 	return;
@@ -61,7 +59,7 @@ sub wait_for_phase
 	my ($group, $phase) = @_;
 
 	return $citus->wait_for("group $group is in phase $phase", sub {
-		my $record = record($group);
+		my $record = $citus->group($group)->operation;
 
 		die "the restore has ended: $record->{message}\n" if $record->{state} ne 'running';
 		return $record->{began_ms}{$phase};
@@ -138,7 +136,7 @@ check_ledger('... with every acknowledged transfer');
 begin_restore($c1, '--latest');
 wait_for_phase(0, 'commit');
 power_off($w2);
-$citus->wait_for('the other groups have committed', sub { record(1)->{began_ms}{start} && record(0)->{began_ms}{start} }, every_ms => 200);
+$citus->wait_for('the other groups have committed', sub { $citus->group(1)->operation->{began_ms}{start} && $citus->group(0)->operation->{began_ms}{start} }, every_ms => 200);
 isnt(($c1->try_sql('SELECT 1'))[0], 0, 'the coordinator does not start without a group');
 $w2->start;
 like($c1->ctl('restore'), $restored, 'the restore survives a power loss after the commit point');

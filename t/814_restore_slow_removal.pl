@@ -16,8 +16,6 @@ my $primary = $cluster->wait_for_leader;
 my ($standby) = $cluster->standbys;
 my ($library, $control, $stage) = ("$cluster->{base}/stall.so", "$cluster->{base}/stall", "$standby->{data_directory}.patroni-staged");
 
-sub record { return $cluster->key_json('rolling') // {}; }
-
 chmod 0755, build_tool($library, 'test/tools/stall.c', '-ldl');
 $standby->stop;
 $standby->start(environment => { LD_PRELOAD => $library, STALL_CONTROL => $control, STALL_DIRECTORY => $stage });
@@ -34,7 +32,7 @@ $cluster->wait_for('the removal has begun', sub { !-e "$stage/complete" }, every
 $cluster->stop_beside('restore', 'KILL');
 my $until = time + $timeout + 5;
 $cluster->wait_for('the timeout has passed', sub { time > $until }, every_ms => 1000);
-is(join(' ', @{ record() }{qw(state phase)}), 'running check', 'the restore waits for the removal') or diag explain record();
+is(join(' ', @{ $cluster->operation }{qw(state phase)}), 'running check', 'the restore waits for the removal') or diag explain $cluster->operation;
 unlink $control;
 like($primary->ctl('restore'), qr/^0 .*Success: the cluster is restored$/ms, '... and succeeds');
 is($_->sql('TABLE commits'), 1, "$_->{name} has the restored data") for $standby, $primary;

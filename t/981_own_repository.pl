@@ -147,7 +147,7 @@ in_shop($node, 'DROP TABLE orders');
 PatroniCluster::spew("$base/spool/archive/shop/mark", '');
 
 my $before = contents();
-my $state = sub { $node->ctl('show-config') . $node->sql('SELECT pg_postmaster_start_time()') };
+my $state = sub { $node->ctl('show-config') . $node->started_at };
 my $unchanged = $state->();
 
 # --- bad input ---

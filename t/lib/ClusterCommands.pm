@@ -44,4 +44,7 @@ sub ctl_prints
 	return ($status, $out, $err);
 }
 
+# The DCS record of the last operation, such as a rolling restart or a restore; empty if there is none.
+sub operation { my ($self) = @_; return $self->key_json('rolling') // {}; }
+
 1;

@@ -49,6 +49,9 @@ sub sql_or_error
 sub error_of { my ($self, @arguments) = @_; return ($self->try_sql(@arguments))[2]; }
 sub started_at { my ($self) = @_; return $self->sql('SELECT pg_postmaster_start_time()'); }
 
+# Its key in the DCS; empty if there is none.  Not for Citus, whose keys belong to the groups.
+sub member_key { my ($self) = @_; return $self->{cluster}->key_json("members/$self->{name}") // {}; }
+
 # wait_for_sql() as an assertion.
 sub soon_true
 {
