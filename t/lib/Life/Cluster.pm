@@ -222,17 +222,18 @@ sub verify
 	return $self->{clients}->verify_consumer;
 }
 
-# Initialize the consumer after a command that has dropped its slot.  That loss must be the only problem until then.
+# Initialize the consumer after a command that has dropped its slot.  That loss must be the only new problem until then.
 sub resubscribe
 {
 	my ($self) = @_;
 	my $report = $self->run_on($self->slot_group->[0], 'patroni_ctl check');
-	my $n_losses = () = $report =~ /has lost replication slot "feed"/g;
+	my $n_expected = () = $report =~ /has lost replication slot .*"feed"/g;
 
+	$n_expected++ if @{ $self->slot_group } == 1 && $report =~ /no standby can take over/;
 	$self->{awaits_consumer} = 1;
 	$self->{clients}->subscribe;
 	$self->patiently('wait_until_healthy');
-	return $report =~ /problems: $n_losses\b/ || croak "a successful command has left a problem: $report";
+	return $report =~ /problems: $n_expected\b/ || croak "a successful command has left a problem: $report";
 }
 
 # One test: a step and the checks.  Returns whether it has passed.
