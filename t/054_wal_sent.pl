@@ -35,7 +35,7 @@ sub set_wait
 sub wait_until_sent
 {
 	$cluster->wait_until_streaming;
-	$cluster->leader->sql('SELECT txid_current()');
+	$cluster->leader->sql(q{SELECT pg_logical_emit_message(true, 'test', '')});
 	$cluster->wait_until_replayed;
 }
 
@@ -103,6 +103,23 @@ for my $case (
 	set_wait(0);
 	cmp_ok(time_of($leader, insert()), '<', WAIT_MS, 'nor anybody when it is switched off');
 	$leader->thaw;
+}
+
+# --- a commit that the server does not flush ---
+
+{
+	my $leader = $cluster->wait_for_leader;
+	my $wal_writer = $leader->sql(q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'walwriter'});
+
+	set_wait(SHORT_MS);
+	$leader->sql('CREATE UNLOGGED TABLE scratch (id int); INSERT INTO scratch VALUES (0)');
+	wait_until_sent();
+	my $offset = $leader->log_size;
+
+	kill 'STOP', $wal_writer;
+	$leader->sql('INSERT INTO scratch VALUES (1)') for 1 .. 2;
+	kill 'CONT', $wal_writer;
+	unlike($leader->log_text($offset), qr/was not sent to a standby/, 'a write to an unlogged table does not wait for the WAL writer');
 }
 
 # --- a walsender that hangs costs one wait ---

@@ -787,12 +787,15 @@ acknowledge(XLogRecPtr end_lsn, bool is_replicated)
 {
 	LeasePage  *page = patroni_lease_page();
 	GateFacts	facts;
+	bool		is_flushed;
 
 	if (page == NULL)
 		return;
 	is_replicated = is_replicated || !patroni_is_attached();
 	facts = gate_facts(!is_replicated);
-	if (synchronous_commit == SYNCHRONOUS_COMMIT_OFF)
+	/* RecordTransactionCommit() also omits the flush if the commit record is all of the WAL */
+	is_flushed = synchronous_commit != SYNCHRONOUS_COMMIT_OFF && !XLogNeedsFlush(end_lsn);
+	if (!is_flushed)
 		commit_gate_unflushed(page, end_lsn);
 	commit_gate_made(page, &facts, end_lsn);
 	if (AmAutoVacuumWorkerProcess())
@@ -819,7 +822,7 @@ acknowledge(XLogRecPtr end_lsn, bool is_replicated)
 			wrap_session();
 			is_ack_pending = true;
 			is_ready_buffered = false;
-			if (wal_sent_is_wanted())
+			if (is_flushed && wal_sent_is_wanted())
 				wanted_lsn = Max(wanted_lsn, end_lsn);
 			break;
 	}
