@@ -410,7 +410,8 @@ slot_copy_keep(Copy *copy, Remote *remote, const char *held_by)
 		copy->bare_lsn != remote->restart_lsn)
 	{
 		copy->bare_lsn = remote->restart_lsn;
-		if (!is_here)
+		/* only a copy that has been judged has a result to keep */
+		if (!is_here || copy->since_ms == 0)
 			strlcpy(copy->problem, "it is being read from the leader", sizeof(copy->problem));
 		return;
 	}
