@@ -261,7 +261,7 @@ sub upgrade
 	for my $member ($self->members)
 	{
 		$self->wait_for_sql($member, "SELECT current_setting('server_version_num')::int / 10000 = $to");
-		$self->edit($member, sub { s{/postgresql/$from/}{/postgresql/$to/}g });
+		$self->edit($member, sub { s{^ +(?:data|bin|config)_dir: .*/postgresql/\K$from/}{$to/}mg });
 	}
 	$self->resubscribe;
 
