@@ -3,114 +3,237 @@
  *
  * Sphinx's own search lists whole pages, mostly in alphabetical order.  It ignores numbers such
  * as an SQLSTATE, and shows no excerpts without a web server.  Search and Stemmer are Sphinx's;
- * SECTIONS is written by manual.py.
+ * SECTIONS is written by manual.py.  A section's "texts" are its paragraphs, commands and table
+ * rows, its "labels" are the texts of the links that lead to it, and its "phrases" are its entries
+ * in docs/search-terms.txt.
  */
 "use strict";
 
 (() => {
 	const MAX_RESULTS = 20;
-	const EXCERPT_LENGTH = 300;
-	const HEADING_WEIGHT = 1.5;
-	const PARAGRAPH_WEIGHT = 1.5;
-	const PAGE_WEIGHT = 0.5;
-	const RELEASE_NOTES_WEIGHT = 0.5;
-	/* Pages for special cases repeat the words of the general ones, and count less unless asked for. */
-	const SPECIAL_PAGES = /^(earlier-releases|citus|multisite|reference\/(kubernetes|backup-tools|manual-upgrade|proxies|commands))\./;
-	const SPECIAL_WORDS = /\b(citus|sites?|datacenters?|kubernetes|pgbackrest|barman|downgrade|vip|virtual)\b/;
+	const EXCERPT_WORDS = 50;
+
+	/* What each kind of match adds to a section's BM25 score. */
+	const TEXT_WEIGHT = 1.5;
+	const PAIR_WEIGHT = 0.5;
+	const QUOTE_WEIGHT = 1;
+	const HEADING_WEIGHT = 0.7;
+	const TASK_WEIGHT = 1;
+	const LABEL_WEIGHT = 0.5;
+	/* A related word counts for this share of the word that was asked for. */
+	const RELATED_WEIGHT = 0.6;
 	const SPECIAL_WEIGHT = 0.7;
-	/* the usual parameters of BM25 */
+	const RELEASE_NOTES_WEIGHT = 0.4;
+	/* the parameters of BM25 */
 	const K1 = 1.2;
 	const B = 0.75;
 
-	const IGNORED = new Set(("a an and are at be by can do does for from get goes happens how i if in is it my of on or should " +
-		"the to vs what when where which why with").split(" "));
-	const stemmer = new Stemmer();
+	/* These pages repeat the words of the general ones, and count less unless the query names their subject. */
+	const SPECIAL_PAGES = Object.entries({
+		"citus": /citus|shard|coordinator|worker/,
+		"earlier-releases": /downgrad|release/,
+		"migrate-from-patroni": /migrat|differ|compat|ansible|autobase/,
+		"move-in": /migrat|logical|rds/,
+		"multisite": /site|cent(er|re)|region|zone|\bd[cr]s?\b|standby (cluster|leader)/,
+		"reference/commands": /ctl|--/,
+		"reference/copies": /table|database|cop(y|ies)|drop/,
+		"reference/health": /health|check|_/,
+		"reference/kubernetes": /kube|k8s|pod|operator|helm|openshift/,
+		"reference/manual-upgrade": /upgrad/,
+		"reference/metrics": /metric|prometheus|patroni_/,
+		"reference/operating-system": /\bos\b|operating|collation|libc|debian|ubuntu/,
+		"reference/sql": /\bsql|view|function|patroni\./,
+		"restore": /restor|pitr|recover|backup|snapshot|staging|clon/,
+	});
+
+	const IGNORED = new Set(("a about although an and any are as at be been being but by can could did do does for from get goes " +
+		"happens has have how i if in into is it its me my of on or our possible s should so than that the their there this " +
+		"to via vs was way we what when where which why will with would you your").split(" "));
+
+	/* Other spellings of one word. */
+	const SPELLINGS = [
+		[/\b(can ?not|unable to|\w+n['’]t)\b/g, "not"],
+		[/\b(fail|switch)(?:s|es|ed|ing)?[ -](over|back)\b/g, "$1$2"],
+		[/\bdata[ -]?cent(er|re)s?\b/g, "site"],
+		[/\b(virtual|floating) ip\b/g, "vip"],
+		[/\boperating system\b/g, "os"],
+		[/\bby hand\b/g, "manual"],
+		[/\bturn(s|ed|ing)? on\b/g, "enable"],
+		[/\bturn(s|ed|ing)? off\b/g, "disable"],
+		[/\bshut(s|ting)? down\b/g, "shutdown"],
+		[/\bset(ting)? up\b/g, "setup"],
+		[/\bback(ing)? up\b/g, "backup"],
+		[/\b(patroni|main)\.ya?ml\b/g, "configuration file"],
+		[/\bpgdata\b/g, "data directory"],
+		[/\breadonly\b/g, "read only"],
+	];
+
 	/* The words of each group count as its first. */
-	const SYNONYMS = new Map([
-		"primary master leader", "standby replica slave secondary", "site datacenter dc",
+	const SYNONYMS = [
+		"primary master leader", "standby replica slave secondary", "site dc", "member node",
 		"tls ssl", "certificate cert", "postgresql postgres", "patroni_ctl patronictl", "kubernetes k8s",
-		"configuration config", "database db", "synchronous sync", "asynchronous async", "two 2",
-		"move migrate", "parameter param guc", "directory dir folder", "role user", "proxy lb",
-		"add adding", "former old", "remove delete", "reinitialize reinit resync",
-	].flatMap((group) => group.split(" ").map((word) => stemmer.stemWord(word)).map((stem, _, all) => [stem, all[0]])));
+		"configuration config", "database db", "synchronous sync", "asynchronous async", "two 2", "three 3",
+		"parameter param guc", "directory dir folder", "add adding added", "former old", "remove delete",
+		"reinitialize reinit resync reclone", "authentication auth", "automatic auto", "pg_wal pg_xlog",
+		"choose chosen", "lose lost loss", "keep kept", "rewind rewound", "write written", "overwrite overwritten",
+		"create creation", "recover recovery", "fail failure", "verify verification", "yaml yml",
+	];
 
-	const stems = new Map();
+	/* A word also finds the others of its groups. */
+	const RELATED = [
+		"dcs etcd", "dcs consul", "dcs zookeeper", "etcd etcd3", "patroni supervisor", "member host server instance machine",
+		"role user account", "move migrate relocate", "change modify edit update alter", "upgrade update patch",
+		"parameter setting option", "remove drop uninstall decommission wipe clean purge", "stop shutdown",
+		"restart reboot", "hang stuck stall block frozen freeze", "slow long delay", "fast faster speed quick",
+		"large big huge", "down offline unavailable unreachable dead outage", "fail error broken",
+		"refuse reject denied", "permission privilege grant", "password credential secret",
+		"choose select elect pick", "prefer priority", "clone basebackup rebuild reinitialize", "create build add",
+		"bootstrap initialize initdb", "callback hook script", "alert notification notify email",
+		"proxy haproxy balancer lb", "pgbouncer pooler pool", "api rest restapi endpoint curl http", "tls https encrypt",
+		"pause maintenance", "disable prevent avoid never", "not no never without", "disk volume storage space",
+		"grow increase accumulate fill", "raise increase", "lower reduce decrease", "lag behind delay",
+		"multiple several second many", "single one standalone", "same share", "different another other separate",
+		"mismatch differ", "damaged corrupt", "location path directory", "address ip", "client application app",
+		"session connection", "close disconnect drop terminate", "state status", "check test verify validate",
+		"find show list see know", "need require necessary", "rejoin join follow", "witness arbiter",
+		"site region zone dr", "container docker", "systemd systemctl service unit", "own custom",
+		"renew rotate expire", "switchover switch", "ui gui dashboard", "limit maximum", "cause reason trigger",
+		"replication streaming", "precedence priority override", "commit transaction", "recommended choose best",
+	];
+
 	const sum = (numbers) => numbers.reduce((a, b) => a + b, 0);
-	const wordsOf = (text) => text.toLowerCase().match(/\w+/g) ?? [];
+	const stemmer = new Stemmer();
+	const firstStems = new Map(SYNONYMS.flatMap((group) =>
+		group.split(" ").map((word) => stemmer.stemWord(word)).map((stem, _, all) => [stem, all[0]])));
+	const stems = new Map();
 
-	function termsOf(text) {
-		return wordsOf(text).filter((word) => !IGNORED.has(word)).map((word) => {
-			if (!stems.has(word))
-				stems.set(word, stemmer.stemWord(word));
-			return SYNONYMS.get(stems.get(word)) ?? stems.get(word);
+	function termOf(word) {
+		if (!stems.has(word))
+			stems.set(word, stemmer.stemWord(word));
+		return firstStems.get(stems.get(word)) ?? stems.get(word);
+	}
+
+	function wordsOf(text) {
+		const spelled = SPELLINGS.reduce((result, [pattern, word]) => result.replace(pattern, word), text.toLowerCase());
+
+		return (spelled.match(/\w+/g) ?? []).filter((word) => !IGNORED.has(word));
+	}
+
+	/* A text with its terms in order, and their counts.  The parts of a name such as pg_rewind count as related words. */
+	function analyze(text) {
+		const words = wordsOf(text);
+		const terms = words.map(termOf);
+		const parts = words.filter((word) => word.includes("_")).flatMap((word) => word.split("_"));
+		const counts = new Map(parts.map((part) => [termOf(part), RELATED_WEIGHT]));
+
+		for (const term of terms)
+			counts.set(term, (counts.get(term) ?? 0) + 1);
+		return { text, terms, counts, sequence: ` ${terms.join(" ")} ` };
+	}
+
+	const groups = RELATED.map((group) => group.split(" ").map(termOf));
+	const sections = SECTIONS.map(({ url, page, heading, texts, labels, phrases }) => ({
+		url,
+		page: analyze(page),
+		heading: analyze(heading),
+		texts: texts.map(analyze),
+		titles: [heading, ...phrases].map(analyze),
+		labels: analyze([...labels, ...phrases].join(" | ")),
+		all: analyze([heading, ...phrases, ...texts].join(" | ")),
+	}));
+	const meanLength = sum(sections.map(({ all }) => all.terms.length)) / sections.length;
+
+	function rarityOf(term) {
+		const n = sections.filter(({ all }) => all.counts.has(term)).length;
+
+		return Math.log(1 + (sections.length - n + 0.5) / (n + 0.5));
+	}
+
+	/* For each term of the query, the terms that can stand for it, with their weights.  The term itself is first. */
+	function expand(terms) {
+		return [...new Set(terms)].map((term) => {
+			const weight = rarityOf(term);
+			const related = groups.filter((group) => group.includes(term)).flat().filter((other) => !terms.includes(other));
+
+			return [{ term, weight }, ...related.map((other) => ({ term: other, weight: RELATED_WEIGHT * Math.min(weight, rarityOf(other)) }))];
 		});
 	}
 
-	/* The sections that have a term of the query, best first, each with its best paragraph. */
-	function rank(query) {
-		const sections = SECTIONS.map((section) => ({ ...section, terms: termsOf([section.heading, ...section.texts].join(" ")) }));
-		const meanLength = sum(sections.map((section) => section.terms.length)) / sections.length;
-		const phrase = wordsOf(query).join(" ");
-		const wanted = [...new Set(termsOf(query))].map((term) => {
-			const n = sections.filter((section) => section.terms.includes(term)).length;
+	/* A section's score for the query, and the text to show with it. */
+	function judge(section, query, wanted) {
+		const { page, heading, titles, labels, texts, all } = section;
+		const total = (amountOf) => sum(wanted.map((choices) => Math.max(...choices.map(({ term, weight }) => weight * amountOf(term)))));
+		const match = (...fields) => total((term) => Math.min(1, Math.max(...fields.map(({ counts }) => counts.get(term) ?? 0))));
+		const weightOf = (term) => wanted.find(([first]) => first.term === term)[0].weight;
 
-			return { term, rarity: Math.log(1 + (sections.length - n + 0.5) / (n + 0.5)) };
+		/* Words count more in the order of the query, and most if all are, as in a pasted message. */
+		function order(field) {
+			const pairs = query.terms.slice(1).map((term, i) => [query.terms[i], term]);
+			const found = pairs.filter((pair) => field.sequence.includes(` ${pair.join(" ")} `));
+
+			return PAIR_WEIGHT * sum(found.flat().map(weightOf)) / 2 +
+				(pairs.length > 1 && field.sequence.includes(query.sequence) ? QUOTE_WEIGHT * match(field) : 0);
+		}
+
+		const bm25 = total((term) => {
+			const n = all.counts.get(term) ?? 0;
+
+			return n * (K1 + 1) / (n + K1 * (1 - B + B * all.terms.length / meanLength));
 		});
+		/* Each text is read with its headings, so that one row of a long table can win. */
+		const scores = texts.map((text) => TEXT_WEIGHT * match(text, heading, page) + order(text));
+		const best = Math.max(0, ...scores);
+		/* A heading or phrase names the task to the degree that its words were asked for. */
+		const asked = ({ terms }) => terms.filter((term) => wanted.flat().some((choice) => choice.term === term)).length / (terms.length + 1);
+		const bestTitle = Math.max(...titles.map((title) => (HEADING_WEIGHT + TASK_WEIGHT * asked(title)) * match(title) + order(title)));
+		/* One rare word must not outweigh all the others. */
+		const share = match(all, page, labels) / total(() => 1);
 
-		/* A text counts twice if it quotes the query, as it does a pasted message. */
-		function match(text) {
-			const terms = termsOf(text);
+		return {
+			excerpt: texts[scores.indexOf(best)]?.text ?? "",
+			score: Math.sqrt(share) * (bm25 + best + bestTitle + LABEL_WEIGHT * match(labels)),
+		};
+	}
 
-			return sum(wanted.map(({ term, rarity }) => terms.includes(term) ? rarity : 0)) *
-				(wordsOf(text).join(" ").includes(phrase) ? 2 : 1);
-		}
-
-		for (const section of sections) {
-			const matches = section.texts.map(match);
-			const best = Math.max(0, ...matches);
-			const bm25 = sum(wanted.map(({ term, rarity }) => {
-				const n = section.terms.filter((other) => other === term).length;
-
-				return rarity * n * (K1 + 1) / (n + K1 * (1 - B + B * section.terms.length / meanLength));
-			}));
-
-			/* One rare word must not outweigh all the others. */
-			const title = termsOf(section.page);
-			const share = wanted.filter(({ term }) => section.terms.includes(term) || title.includes(term)).length / wanted.length;
-			/* A heading of several words, all of which were asked for, names the task. */
-			const heading = termsOf(section.heading);
-			const isTask = heading.length > 1 && heading.every((word) => wanted.some(({ term }) => term === word));
-			const isSpecial = SPECIAL_PAGES.test(section.url) && !SPECIAL_WORDS.test(phrase);
-
-			section.excerpt = section.texts[matches.indexOf(best)] ?? "";
-			section.score = (bm25 + PARAGRAPH_WEIGHT * best + (isTask ? 2 : 1) * HEADING_WEIGHT * match(section.heading) + PAGE_WEIGHT * match(section.page)) *
-				Math.sqrt(share) * (isSpecial ? SPECIAL_WEIGHT : 1) *
-				(section.url.startsWith("release-notes.") ? RELEASE_NOTES_WEIGHT : 1);
-		}
-		return sections.filter((section) => section.score > 0).sort((a, b) => b.score - a.score);
+	function pageWeight(url, query) {
+		if (url.startsWith("release-notes."))
+			return RELEASE_NOTES_WEIGHT;
+		return SPECIAL_PAGES.some(([name, subject]) => url.startsWith(`${name}.`) && !subject.test(query.toLowerCase())) ? SPECIAL_WEIGHT : 1;
 	}
 
 	const append = (parent, tag, properties) => parent.appendChild(Object.assign(document.createElement(tag), properties));
 
+	/* Show a text from the sentence on which its best part begins, with the terms in bold. */
 	function appendExcerpt(parent, text, terms) {
 		const paragraph = append(parent, "p");
+		const words = text.split(/\s+/);
+		const partAt = (start) => words.slice(start, start + EXCERPT_WORDS).join(" ");
+		const hitsIn = (part) => [...analyze(part).counts.keys()].filter((term) => terms.includes(term)).length;
+		const start = [...words.keys()].filter((i) => i === 0 || words[i - 1].endsWith("."))
+			.reduce((best, i) => hitsIn(partAt(i)) > hitsIn(partAt(best)) ? i : best);
 
-		for (const part of (text.length > EXCERPT_LENGTH ? `${text.slice(0, EXCERPT_LENGTH)}…` : text).split(/(\w+)/)) {
-			if (terms.includes(termsOf(part)[0]))
+		for (const part of `${start > 0 ? "… " : ""}${partAt(start)}${start + EXCERPT_WORDS < words.length ? " …" : ""}`.split(/(\w+)/)) {
+			if (hitsIn(part) > 0)
 				append(paragraph, "strong", { textContent: part });
 			else
 				paragraph.append(part);
 		}
 	}
 
-	Search.performSearch = (query) => {
+	Search.performSearch = (text) => {
 		const output = document.getElementById("search-results");
-		const found = rank(query).slice(0, MAX_RESULTS);
+		const query = analyze(text);
+		const wanted = expand(query.terms);
+		const found = sections.map((section) => {
+			const { score, excerpt } = judge(section, query, wanted);
+
+			return { ...section, excerpt, score: score * pageWeight(section.url, text) };
+		}).filter(({ score }) => score > 0).sort((a, b) => b.score - a.score).slice(0, MAX_RESULTS);
 
 		append(output, "h1", { textContent: found.length > 0 ? "Best matches" : "No section has these words" });
 		for (const { url, page, heading, excerpt } of found) {
-			append(output, "a", { href: url, textContent: page === heading ? page : `${page} › ${heading}` });
-			appendExcerpt(output, excerpt, termsOf(query));
+			append(output, "a", { href: url, textContent: page.text === heading.text ? page.text : `${page.text} › ${heading.text}` });
+			appendExcerpt(output, excerpt, query.terms);
 		}
 	};
 })();

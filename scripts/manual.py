@@ -4,7 +4,7 @@
 There are two books, each with its own navigation and search: docs/ and docs/internals/.
 The pages are plain Markdown.  A book's navigation is taken from the lists in its README.md.
 
-The exit code is 1 if Sphinx warns, if a page is in no list, if a link in the result
+The exit code is 1 if Sphinx warns, if a page is in no list, if a link or a search term
 has no target, or if a page would load anything from another host.
 """
 
@@ -13,6 +13,7 @@ import os
 import re
 import sys
 import tempfile
+from functools import partial
 from html.parser import HTMLParser
 from pathlib import Path
 from urllib.parse import unquote, urlsplit
@@ -29,6 +30,8 @@ OTHER_PAGES = {
     "CHANGELOG.md": "release-notes.html",
     "CONTRIBUTING.md": "internals/contributing.html",
 }
+
+SEARCH_TERMS = "docs/search-terms.txt"
 
 LOCAL_LINK = re.compile(r"(!?)(\[[^\]]*\])\(([^):#]+)(#[^)]*)?\)")
 LIST_ITEM = re.compile(r"( *)- \[(.*?)\]\((.*?)\)")
@@ -148,31 +151,55 @@ def texts_of(node):
             yield " | ".join(cell.astext() for cell in child.children)
         elif isinstance(child, (nodes.paragraph, nodes.literal_block)):
             yield child.astext()
-        elif not isinstance(child, nodes.section):
+        elif not isinstance(child, (nodes.section, nodes.thead)):
             yield from texts_of(child)
 
 
-def sections_of(app):
-    """Yield what manual-search.js needs to know of each section of a book."""
-    for name in sorted(app.env.found_docs):
-        if name == "index" or "orphan" in app.env.metadata[name]:
-            continue
-        for section in app.env.get_doctree(name).findall(nodes.section):
-            yield {"url": f"{name}.html#{section['ids'][0]}", "page": app.env.titles[name].astext(),
-                   "heading": section[0].astext(), "texts": list(texts_of(section))}
+def read_search_terms():
+    """Return the phrases of SEARCH_TERMS for each pair of HTML page and anchor."""
+    terms = {}
+    page = ""
+    for line in Path(SEARCH_TERMS).read_text("utf-8").splitlines():
+        if line.endswith(".md"):
+            page = place_of(target_of(SEARCH_TERMS, line))
+        elif line.startswith("#"):
+            anchor, phrases = line[1:].split(": ", 1)
+            terms.setdefault((page, anchor), []).extend(phrases.split("; "))
+    return terms
 
 
-def add_search(app, name, *_):
+def sections_of(app, terms):
+    """Yield what manual-search.js needs to know of each section of a book.  Removes the terms that it uses."""
+    pages = {f"{name}.html": app.env.get_doctree(name) for name in sorted(app.env.found_docs)
+             if name != "index" and "orphan" not in app.env.metadata[name]}
+    labels = {}
+    for page, document in pages.items():
+        for link in document.findall(nodes.reference):
+            url = urlsplit(link.get("refuri", ""))
+            target = target_of(page, url.path) if url.path else page
+            labels.setdefault((target, url.fragment), set()).add(link.astext())
+
+    for page, document in pages.items():
+        top = document.next_node(nodes.section)
+        for section in document.findall(nodes.section):
+            anchors = [""] if section is top else section["ids"]
+            yield {"url": f"{page}#{section['ids'][0]}", "page": top[0].astext(),
+                   "heading": section[0].astext(), "texts": list(texts_of(section)),
+                   "phrases": [phrase for anchor in anchors for phrase in terms.pop((page, anchor), ())],
+                   "labels": sorted({label for anchor in anchors for label in labels.get((page, anchor), ())})}
+
+
+def add_search(terms, app, name, *_):
     """Load manual-search.js in the search page, after Sphinx's scripts."""
     if name == "search":
-        script = f"const SECTIONS = {json.dumps(list(sections_of(app)))};\n"
+        script = f"const SECTIONS = {json.dumps(list(sections_of(app, terms)))};\n"
         write(Path(app.outdir) / "_static/manual-sections.js", script.encode())
         write(Path(app.outdir) / "_static/manual-search.js", Path("scripts/manual-search.js").read_bytes())
         app.add_js_file("manual-sections.js", defer="defer")
         app.add_js_file("manual-search.js", defer="defer")
 
 
-def build_book(directory, version, source, output):
+def build_book(directory, version, terms, source, output):
     """Build one book, with source as an empty working directory.  Returns whether there was no warning."""
     index = f"{directory}/README.md"
     navigation = read_navigation(index)
@@ -193,7 +220,7 @@ def build_book(directory, version, source, output):
                      "html", status=None, warningiserror=True, keep_going=True)
         app.connect("doctree-read", add_anchors)
         app.connect("doctree-read", raise_navigation, priority=0)
-        app.connect("html-page-context", add_search)
+        app.connect("html-page-context", partial(add_search, terms))
         app.build()
     return app.statuscode == 0
 
@@ -230,11 +257,13 @@ def main():
     if len(sys.argv) != 3:
         sys.exit(__doc__)
     output = Path(sys.argv[1]).resolve()
+    terms = read_search_terms()
     problems = []
     for directory in BOOKS:
         with tempfile.TemporaryDirectory() as source:
-            if not build_book(directory, sys.argv[2], Path(source), output):
+            if not build_book(directory, sys.argv[2], terms, Path(source), output):
                 problems.append(f"{directory}: Sphinx has reported warnings")
+    problems += [f'{SEARCH_TERMS}: {page} has no section "{anchor}"' for page, anchor in terms]
     problems += broken_links(output)
     if problems:
         sys.exit("\n".join(problems))
