@@ -22,6 +22,8 @@
 	const LABEL_WEIGHT = 0.5;
 	/* A related word counts for this share of the word that was asked for. */
 	const RELATED_WEIGHT = 0.6;
+	/* The rarest word of a question is often incidental, so rarity counts less than in BM25. */
+	const RARITY_EXPONENT = 0.5;
 	const SPECIAL_WEIGHT = 0.7;
 	const RELEASE_NOTES_WEIGHT = 0.4;
 	/* the parameters of BM25 */
@@ -35,6 +37,7 @@
 		"migrate-from-patroni": /migrat|differ|compat|ansible|autobase/,
 		"move-in": /migrat|logical|rds/,
 		"multisite": /site|cent(er|re)|region|zone|\bd[cr]s?\b|standby (cluster|leader)/,
+		"overview": /patroni_bgw|compar|limit|licen|perform|benchmark|overhead|demo/,
 		"reference/commands": /ctl|--/,
 		"reference/copies": /table|database|cop(y|ies)|drop/,
 		"reference/health": /health|check|_/,
@@ -64,6 +67,7 @@
 		[/\bset(ting)? up\b/g, "setup"],
 		[/\bback(ing)? up\b/g, "backup"],
 		[/\b(patroni|main)\.ya?ml\b/g, "configuration file"],
+		[/\btime[sd]? out\b/g, "timeout"],
 		[/\bpgdata\b/g, "data directory"],
 		[/\breadonly\b/g, "read only"],
 	];
@@ -77,6 +81,7 @@
 		"reinitialize reinit resync reclone", "authentication auth", "automatic auto", "pg_wal pg_xlog",
 		"choose chosen", "lose lost loss", "keep kept", "rewind rewound", "write written", "overwrite overwritten",
 		"create creation", "recover recovery", "fail failure", "verify verification", "yaml yml",
+		"etcd etcdserver",
 	];
 
 	/* A word also finds the others of its groups. */
@@ -146,7 +151,7 @@
 	function rarityOf(term) {
 		const n = sections.filter(({ all }) => all.counts.has(term)).length;
 
-		return Math.log(1 + (sections.length - n + 0.5) / (n + 0.5));
+		return Math.log(1 + (sections.length - n + 0.5) / (n + 0.5)) ** RARITY_EXPONENT;
 	}
 
 	/* For each term of the query, the terms that can stand for it, with their weights.  The term itself is first. */
@@ -224,11 +229,11 @@
 		const output = document.getElementById("search-results");
 		const query = analyze(text);
 		const wanted = expand(query.terms);
-		const found = sections.map((section) => {
+		const found = sections.filter(({ all }) => wanted.flat().some(({ term }) => all.counts.has(term))).map((section) => {
 			const { score, excerpt } = judge(section, query, wanted);
 
 			return { ...section, excerpt, score: score * pageWeight(section.url, text) };
-		}).filter(({ score }) => score > 0).sort((a, b) => b.score - a.score).slice(0, MAX_RESULTS);
+		}).sort((a, b) => b.score - a.score).slice(0, MAX_RESULTS);
 
 		append(output, "h1", { textContent: found.length > 0 ? "Best matches" : "No section has these words" });
 		for (const { url, page, heading, excerpt } of found) {
