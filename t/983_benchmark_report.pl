@@ -46,7 +46,8 @@ like(report(sub { my ($series) = @_; $series->{'patroni-hosts-tuned.pool-cut'}{b
 $report = report(sub {
 	my ($series) = @_;
 
-	$series->{'repmgr.dead'} = { %{ $series->{'repmgr.dead'} }, seconds => [1], values => { gap_ms => [77_700] } };
+	$series->{'repmgr.dead'} = { %{ $series->{'repmgr.dead'} }, seconds => [ 1, 1 ], values => { gap_ms => [ (77_700) x 2 ] } };
+	$series->{'repmgr.postmaster'} = { %{ $series->{'repmgr.postmaster'} }, seconds => [ 1, 1, 1 ], values => { gap_ms => [ (88_800) x 3 ] } };
 	for my $scenario (qw(switchover postmaster))
 	{
 		my %common = (%{ $series->{"floor.$scenario"} }, seconds => [ (1) x 5 ]);
@@ -56,7 +57,8 @@ $report = report(sub {
 		@$series{ "ours-setup.$scenario", "floor.$scenario" } = map { +{ %common, values => $_ } } $ours, $floor;
 	}
 });
-like($report->{report}, qr/\| 77\.7 \| 77\.7 \|.* \| only 1 \|$/m, 'a row with one run says so, and is not emphasized');
+unlike($report->{report}, qr/77\.7/, 'a row with two runs is omitted');
+like($report->{report}, qr/\| 88\.8 \| 88\.8 \|.* \| 3 \|$/m, 'one with three is not emphasized');
 like($report->{report}, qr/^\| switchover, over the floor\S* \| 1\.10 \|/m, 'a ratio compares the runs of each round');
 like($report->{report}, qr/^\| postmaster killed, over the floor \(not alternated\)\S* \| 1\.50 \|/m, 'without rounds, it compares the medians and says so');
 
