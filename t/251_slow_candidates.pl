@@ -25,16 +25,17 @@ is_deeply([ map { $_->{Member} } @{ JSON::PP::decode_json(($cluster->patroni_ctl
 	['node2'], 'list --site shows the members of that site');
 $primary->sql('CREATE TABLE sales AS SELECT 1 AS i; CREATE TABLE other AS SELECT 1 AS i');
 
-# Start a session on the standby that runs these statements and then sleeps.
+# Start a session that runs these statements and then sleeps, by default on the standby.
 sub start_report
 {
-	my ($name, $sql) = @_;
+	my ($name, $sql, $node) = @_;
 
+	$node //= $standby;
 	$cluster->wait_until_replayed;
 	$cluster->run_beside($name, [ 'psql', '-X', '-d',
-			"host=$cluster->{sockets} port=$standby->{port} user=postgres dbname=postgres application_name=$name",
+			"host=$cluster->{sockets} port=$node->{port} user=postgres dbname=postgres application_name=$name",
 			'-c', "$sql; SELECT pg_sleep(3600)" ]);
-	$standby->wait_for_sql("SELECT wait_event = 'PgSleep' FROM pg_stat_activity WHERE application_name = '$name'");
+	$node->wait_for_sql("SELECT wait_event = 'PgSleep' FROM pg_stat_activity WHERE application_name = '$name'");
 	return;
 }
 
@@ -74,6 +75,8 @@ $standby->sql('SELECT pg_wal_replay_resume()');
 
 # --- a switchover behind a lock and much WAL ---
 
+# Any session on the primary could prune the altered catalog rows, which would conflict with the bystander's snapshot.
+start_report('horizon', 'BEGIN', $primary);
 start_report('holder', 'BEGIN; SELECT FROM sales');
 start_report('bystander', 'BEGIN; SELECT FROM other');
 $primary->sql('ALTER TABLE sales ADD COLUMN j int');
