@@ -41,6 +41,7 @@ is($old->sql($all_are_idle), 't', 'a refused switchover closes no session');
 my $checkpointer = $old->sql("SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'");
 kill 'STOP', $checkpointer;
 push @{ $old->{frozen} }, $checkpointer;
+$cluster->wait_for('the checkpointer has stopped', sub { PatroniCluster::slurp("/proc/$checkpointer/status") =~ /^State:\s+T/m });
 $cluster->run_beside('ctl', [ $ENV{PATRONI_CTL}, '-c', $old->{yaml}, qw(switchover --force --candidate), $new->{name} ]);
 $cluster->wait_for('the checkpoint is requested', sub { PatroniCluster::slurp("/proc/$checkpointer/status") =~ /^ShdPnd:\s+0*[1-9a-f]/m });
 $cluster->stop_beside('ctl', 'INT');
