@@ -107,6 +107,9 @@ sub passwords_in_source
 	return;
 }
 
+# The source is never healthy, because it has no standby.  It is a group only during its upgrade.
+sub wait_until_healthy { my ($self) = @_; return $self->{groups}[0][0] == SOURCE || $self->SUPER::wait_until_healthy; }
+
 sub upgrade_in_source
 {
 	my ($self) = @_;
