@@ -402,6 +402,22 @@ awaits_standbys(const Upgrade *up)
 	return false;
 }
 
+/*
+ * The leader key can exist before the worker knows that it holds the lock.  Only a member that
+ * knows it records the pause (ha/pause.c).  In synchronous mode the fence also needs the /sync key,
+ * which adopt_identifier() has deleted.
+ */
+static bool
+resume_would_close_fence(const Upgrade *up)
+{
+	const Settings *settings = &up->agent.settings;
+	const ClusterView *view = view_of(up);
+
+	return strcmp(view->status.paused_leader, settings->name) != 0 ||
+		   (settings->synchronous_mode != SYNC_MODE_OFF &&
+			strcmp(view->sync.leader, settings->name) != 0);
+}
+
 static StepResult
 start_primary(void *context)
 {
@@ -413,15 +429,9 @@ start_primary(void *context)
 	result = await_service(up);
 	if (result == STEP_DONE)
 		result = site_step_confirm(&up->loop);
-
-	/*
-	 * The leader key can exist before the worker knows that it holds the lock, and a resume would
-	 * then close the fence.  Only a member that knows it records the pause (ha/pause.c).
-	 */
 	if (result == STEP_DONE && leads(up) && agent_is_paused(&up->agent) &&
-		!upgrade_is_overdue(up) &&
-		strcmp(view_of(up)->status.paused_leader, up->agent.settings.name) != 0)
-		return waits(up, "the primary has not confirmed the leader lock");
+		!upgrade_is_overdue(up) && resume_would_close_fence(up))
+		return waits(up, "the primary has not confirmed the leader lock and its synchronous state");
 	if (result == STEP_DONE && awaits_standbys(up))
 		result = await(up,
 					   "SELECT EXISTS (SELECT FROM pg_stat_replication WHERE sync_state IN "
