@@ -1,4 +1,4 @@
-# docs/reference/citus-migration.md: a coordinator and two workers under Debian's Patroni are migrated group by group
+# docs/citus.md: a coordinator and two workers under Debian's Patroni are migrated group by group
 # while clients write to both workers.  No acknowledged transaction is lost, none is half done, and no data is copied.
 
 use strict;

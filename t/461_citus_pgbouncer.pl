@@ -28,7 +28,7 @@ my $citus = CitusCluster->new('pgbouncer', dcs => { LONG_LEASE, ttl => 120, retr
 });
 my $certificate = PatroniCluster::make_certificate("$citus->{base}/pooler");
 
-# HAProxy and PgBouncer as docs/reference/citus.md sets them up.
+# HAProxy and PgBouncer as docs/citus.md sets them up.
 sub start_pooler
 {
 	my ($number) = @_;

@@ -1164,7 +1164,7 @@ sub crashes
 	{
 		my $log = slurp($node->{log} // '');
 
-		# PostgreSQL does this without us, too: docs/reference/messages.md, "Other messages"
+		# PostgreSQL does this without us, too: docs/troubleshooting.md
 		for my $pid ($log =~ m{\[(\d+)\] PANIC:  could not open file "pg_wal/[0-9A-F]{24}": No such}g)
 		{
 			$log =~ s/startup process \(PID $pid\) was terminated by signal 6// if $log =~ /\[$pid\] LOG:  new target timeline/;
