@@ -787,7 +787,7 @@ acknowledge(XLogRecPtr end_lsn, bool is_replicated)
 {
 	LeasePage  *page = patroni_lease_page();
 	GateFacts	facts;
-	bool		is_flushed;
+	bool is_flushed;
 
 	if (page == NULL)
 		return;
