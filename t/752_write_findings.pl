@@ -57,10 +57,9 @@ $cluster->wait_until_replayed;
 ok(client('tenant', 'SELECT', $standby), 'one of them also reads from the standby');
 admin('ALTER ROLE tenant NOLOGIN');
 $cluster->wait_until_replayed;
-for my $node ($leader, $standby)
-{
-	client($_, 'SELECT', $node) for qw(tenant app);
-}
+client('tenant', 'SELECT', $_) for $leader, $standby;
+admin('SELECT txid_current()');    # this ends the series of failures
+client('app', 'SELECT', $_) for $leader, $standby;
 raises_no_alarm('one disabled role, once another has logged in', sub { client('tenant', 'SELECT', $_) for $leader, $standby });
 
 my $locker = DBI->connect("dbi:Pg:host=$cluster->{sockets} port=$leader->{port} dbname=template1", 'postgres', '', { RaiseError => 1, AutoInactiveDestroy => 1 });

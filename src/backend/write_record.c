@@ -79,8 +79,10 @@ forget_refused_login(void)
 {
 	uint32 refused = atomic_load(&record->refused_login);
 
-	if (!is_ordinary || refused == 0 || atomic_load(&record->failures.count) == 0 ||
-		refused == for_present_role(login_hash()))
+	if (!is_ordinary || refused == 0)
+		return;
+	atomic_store(&record->refused_login, 0);
+	if (refused == for_present_role(login_hash()))
 		return;
 	atomic_store(&record->writers[refused % WRITERS_REMEMBERED], 0);
 	lease_failures_clear(&record->failures);

@@ -42,7 +42,7 @@ typedef struct WriteRecord
 	/* written by the other backends (write_record.c) */
 	_Atomic uint32_t n_database_changes;
 	LeaseFailures failures;			/* of former writers, since any client last committed a write */
-	_Atomic uint32_t refused_login; /* its hash, if the last of them was a login; otherwise 0 */
+	_Atomic uint32_t refused_login; /* its hash if the last was a login, until a writer succeeds */
 	_Atomic int64_t login_at;		/* TimestampTz of the last login of an ordinary role */
 	_Atomic int64_t commit_at;		/* and of a client's last write, to within a second */
 	_Atomic uint32_t writers[WRITERS_REMEMBERED];	  /* hashes; one may displace another */
