@@ -150,9 +150,8 @@ for my $how ('pg_cancel_backend', 'pg_terminate_backend')
 	$node->poll_query_until('postgres', "SELECT count(*) = 1 FROM ($apply) w") or die 'the subscriber does not wait';
 	my $log_offset = -s $node->logfile;
 	$node->safe_psql('postgres', "SELECT pg_cancel_backend(pid) FROM ($apply) w");
-	$node->soon_logs('the worker of a subscription whose wait was cut off ends',
-		qr/LOG:  withheld the acknowledgement of a commit: its wait for a synchronous standby was interrupted/, $log_offset);
-	is(lease_counter('withheld_acks'), $before + 1, 'and is counted');
+	$node->wait_for_log(qr/LOG:  withheld the acknowledgement of a commit: its wait for a synchronous standby was interrupted/, $log_offset);
+	is(lease_counter('withheld_acks'), $before + 1, 'the worker of a subscription whose wait was cut off ends, and is counted');
 	set_option('synchronous_standby_names', '');
 	$publisher->safe_psql('postgres', 'INSERT INTO r VALUES (2)');
 	ok($node->poll_query_until('postgres', "SELECT array_agg(i ORDER BY i) = '{1,2}' FROM r"), 'it goes on, with each change once');
