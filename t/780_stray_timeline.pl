@@ -51,8 +51,10 @@ sub archives_ok
 # --- a promotion by hand ---
 
 rejoins($two);
+$two->freeze('supervisor');    # it could stop the server before that has an archiver
 $two->try_sql('SELECT pg_promote()');
 $two->wait_for_log(qr/not archiving 00000002\S+ this server was promoted without the leader lock/);
+$two->thaw;
 rejoins($two);
 is(scalar archived('00000002*'), 0, 'the timeline is not archived, even before the rewind');
 

@@ -37,8 +37,11 @@ sub stray_ok
 {
 	my ($node, $timeline, $title) = @_;
 
+	# the supervisor could stop the server before it has an archiver
+	$node->freeze('supervisor');
 	$node->try_sql('SELECT pg_promote()');
 	$node->wait_for_log(qr/not archiving $timeline\S+ this server was promoted without the leader lock/);
+	$node->thaw;
 	streams($node);
 	return is(join(' ', glob "$node->{archive}/$timeline*"), '', $title);
 }
