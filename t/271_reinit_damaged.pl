@@ -88,6 +88,35 @@ is_reinitialized('no PG_VERSION and no pg_control');
 damage(sub { PatroniCluster::spew("$data/global/pg_control", 'x' x 8192) });
 is_reinitialized('broken pg_control');
 
+sub limit_rate
+{
+	my ($rate) = @_;
+
+	$standby->{config}{postgresql}{basebackup} = [ { 'max-rate' => $rate } ];
+	return $standby->reconfigure;
+}
+
+# The first clone would take ten minutes.
+sub is_replaced
+{
+	my ($what) = @_;
+
+	$leader->wait_for_sql(q{SELECT count(*) = 1 FROM pg_stat_progress_basebackup WHERE backup_streamed > 0});
+	limit_rate('1024M');
+	like(join(' ', reinit()), qr/^0 .*Reinitialize is completed/s, "reinit --force replaces $what");
+	return is($standby->sql('SELECT count(*) FROM t'), 1, '... and the standby has the data');
+}
+
+limit_rate('32k');
+$cluster->patroni_ctl('reinit', $cluster->{scope}, $standby->{name}, '--force');
+is_replaced('a clone beside the old data');
+
+limit_rate('32k');
+$standby->stop;
+remove_tree($data, { keep_root => 1 });
+$standby->start;
+is_replaced('a clone into an empty directory');
+
 damage(sub { remove_tree($data, { keep_root => 1 }); PatroniCluster::spew("$data/thesis.tex", 'precious') });
 is_refused('some other directory', qr/does not look like a data directory/, 'thesis.tex');
 

@@ -210,6 +210,14 @@ reinitialize_here(HaNode *node, const HaCommand *command, HaProblem *problem)
 	/* who told the supervisor to stop waits for its end */
 	if ((!command->force || node->goal == HA_GOAL_SHUTDOWN) && !ha_is_free(node, problem))
 		return false;
+	/* a running clone has the old options; only a repeated site-rebuild follows the one that it began */
+	if (!command->from_source || !node->goal_data.from_source)
+	{
+		if (node->task == HA_TASK_REMOVE_DATA || node->task == HA_TASK_BASEBACKUP)
+			ha_cancel_task(node, "command", "an operator requested a new clone");
+		if (node->goal == HA_GOAL_REINIT)
+			ha_clear_goal(node);
+	}
 	ha_set_goal(node, HA_GOAL_REINIT, "command", "requested by an operator");
 	node->goal_data.from_leader = command->from_leader;
 	node->goal_data.from_source = command->from_source;

@@ -937,6 +937,7 @@ extern void ha_start_standby(HaNode *node, const char *rule, const char *because
 /* task.c */
 extern bool ha_is_reinit_commanded(const HaNode *node);
 extern bool ha_is_unclear_again(const HaNode *node, HaTask task);
+extern void ha_cancel_task(HaNode *node, const char *rule, const char *because);
 extern void ha_start_task(HaNode *node, HaTask task, const Member *member, HaStopMode mode,
 						  const char *rule, const char *because);
 extern void ha_task_ended(HaNode *node, const HaInput *input);

@@ -46,6 +46,15 @@ ha_is_reinit_commanded(const HaNode *node)
 	return node->goal == HA_GOAL_REINIT && !node->goal_data.is_automatic;
 }
 
+/* Cancel the running task, once.  It counts as running until it has ended, and may still succeed. */
+void
+ha_cancel_task(HaNode *node, const char *rule, const char *because)
+{
+	if (!node->run.is_cancelled)
+		ha_add(node, HA_CANCEL_TASK, rule, "%s", because)->task_id = node->run.id;
+	node->run.is_cancelled = true;
+}
+
 /*
  * Start a task, unless it runs already.  Another one that runs is cancelled
  * first; the same decision is then taken again when it has ended.
@@ -66,9 +75,7 @@ ha_start_task(HaNode *node, HaTask task, const Member *member, HaStopMode mode,
 		return;
 	if (node->task != HA_TASK_NONE)
 	{
-		if (!node->run.is_cancelled)
-			ha_add(node, HA_CANCEL_TASK, rule, "%s", because)->task_id = node->run.id;
-		node->run.is_cancelled = true;
+		ha_cancel_task(node, rule, because);
 		return;
 	}
 	node->task = task;

@@ -38,10 +38,8 @@ supervise_task(HaNode *node, const HaRule *rule)
 	else if (node->task == HA_TASK_REMOVE_DATA && node->settings.tags.norepair &&
 			 node->postgres.data == HA_DATA_PRESENT && !ha_is_reinit_commanded(node))
 		why = "this member has been tagged norepair";
-	if (why == NULL || node->run.is_cancelled)
-		return;
-	node->run.is_cancelled = true;
-	ha_add(node, HA_CANCEL_TASK, rule->name, "%s", why)->task_id = node->run.id;
+	if (why != NULL)
+		ha_cancel_task(node, rule->name, why);
 }
 
 static void

@@ -2217,6 +2217,39 @@ clone_for_rebuild(void)
 }
 
 static void
+expect_new_clone(HaTask task)
+{
+	give((HaCommand){ .id = 2, .kind = HA_COMMAND_REINITIALIZE });
+	assert_false(last(HA_ANSWER)->ok);
+	assert_int_equal(count(HA_CANCEL_TASK), 0);
+	give((HaCommand){
+		.id = 3, .kind = HA_COMMAND_REINITIALIZE, .force = true, .from_leader = true });
+	assert_true(last(HA_ANSWER)->ok);
+	assert_int_equal(count(HA_CANCEL_TASK), 1);
+	end_task(HA_TASK_CANCELLED, 0, 0);
+	assert_true(expect_task(task)->from_leader);
+}
+
+static void
+forced_reinit_replaces_a_clone(void **state)
+{
+	(void) state;
+	reinitialize();
+	end_task(HA_TASK_OK, 0, 0);
+	expect_task(HA_TASK_REMOVE_DATA);
+	expect_new_clone(HA_TASK_REMOVE_DATA);
+
+	clone_for_reinit();
+	expect_new_clone(HA_TASK_BASEBACKUP);
+
+	clone_for_rebuild();
+	give((HaCommand){
+		.id = 2, .kind = HA_COMMAND_REINITIALIZE, .force = true, .from_source = true });
+	assert_true(last(HA_ANSWER)->ok);
+	assert_int_equal(count(HA_CANCEL_TASK), 0);
+}
+
+static void
 source_remove(void)
 {
 	source_diverged();
@@ -2399,6 +2432,7 @@ main(void)
 		TEST(unreadable_configuration),
 		TEST(reinitialized_paused),
 		TEST(reinit_refused),
+		TEST(forced_reinit_replaces_a_clone),
 		TEST(silence_delays_no_handover),
 		TEST(slow_restart_gives_the_lease_away),
 		TEST(primary_is_tried_every_loop_wait),
