@@ -30,7 +30,7 @@ start_control_plane() {
 	ip address add 10.0.0.254/24 dev bridge
 	ip route add 10.96.0.0/24 dev bridge
 	openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=kubernetes -addext subjectAltName=IP:10.0.0.254,IP:10.96.0.1,DNS:10.0.0.254 \
-		-keyout api.key -out api.crt 2> output
+		-days 365 -keyout api.key -out api.crt 2> output
 	echo 'test,admin,1,system:masters' > users
 	cat > kubeconfig <<- END
 		current-context: test

@@ -203,7 +203,7 @@ sub create_certificate
 {
 	my ($self) = @_;
 
-	$self->admin('openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=demo -keyout ca.key -out ca.crt; cp ca.crt ../client');
+	$self->admin('openssl req -x509 -newkey rsa:2048 -nodes -days 730 -subj /CN=demo -keyout ca.key -out ca.crt; cp ca.crt ../client');
 	$self->follow('TLS', $_) for 'openssl', 'kubectl create secret';
 	return;
 }
