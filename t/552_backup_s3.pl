@@ -44,7 +44,7 @@ ok(!$cluster->key_json('config')->{backup}, 'the configuration is unchanged');
 $one->sql('ALTER SYSTEM RESET archive_command');
 $one->sql('SELECT pg_reload_conf()');
 like(enable(%secrets{'first'}), qr/^0 .*Success: backup \S+F is complete/s, 'backups to S3 are enabled');
-$one->soon_logs('... and the owner is recorded there', qr/this cluster now owns the backup repository/);
+like($s3->request("/demo/backup/$cluster->{scope}/patroni_bgw.owner", '-I'), qr{^HTTP/\S+ 200}, '... and the owner is recorded there');
 
 $two->start;
 $cluster->wait_until_streaming;
