@@ -35,6 +35,11 @@ is($leader->rest('/failsafe', method => 'POST', body => { name => 'node2' })->{s
 is(($cluster->standbys)[0]->rest('/failsafe', method => 'POST', body => { name => 'node9' })->{status}, 409,
 	'nobody promises anything to one who does not lead');
 
+# One slow renewal of the lease causes such a promise, which outlasts it by a ttl.
+$cluster->settle;
+is(($cluster->standbys)[0]->rest('/failsafe', method => 'POST', body => { name => $leader->{name} })->{status}, 200, 'a standby confirms the leader');
+like($leader->ctl('check'), qr/\A(?!.*could not take over).*Members: 3/s, '... and remains a failover candidate for "check"');
+
 my $writer = $cluster->writer(patience_ms => BUSY_MS);
 
 # The longest time without an acknowledgement, in ms.

@@ -64,10 +64,12 @@ explain_failsafe(const HaNode *node, const Member *member, int64_t now_ms, Rows 
 	else if (ha_failsafe_refusal(node)[0] != '\0')
 		say(rows, false, "cannot remain the primary without the DCS: %s", ha_failsafe_refusal(node));
 	if (bound_ms > now_ms && ha_failsafe_promised_to(node)[0] != '\0')
-		say(rows, false, "cannot be promoted for another %lld ms: \"%.100s\" is the primary in failsafe mode",
+		say(rows, false, HA_AWAITS_PROMISE "%lld ms: \"%.100s\" is the primary in failsafe mode",
 			(long long) (bound_ms - now_ms), ha_failsafe_promised_to(node));
 	else if (bound_ms > now_ms)
-		say(rows, false, "cannot be promoted for another %lld ms: it may have confirmed a failsafe primary before its node restarted",
+		say(rows, false,
+			HA_AWAITS_PROMISE
+			"%lld ms: it may have confirmed a failsafe primary before its node restarted",
 			(long long) (bound_ms - now_ms));
 }
 

@@ -196,11 +196,18 @@ ask(Check *check, const char *endpoint, Error *error)
 	return json;
 }
 
-/* "row" is an element of "explain".  Members up to version 1.3 send only its text. */
+/*
+ * Is this element of "explain" left to the verdict?  Only that reads a standby's position after the
+ * leader's, and a promise in failsafe mode expires as the leader lock does.  Members up to version
+ * 1.3 send no "is_lag".
+ */
 static bool
-is_about_lag(const json_t *row)
+is_left_to_verdict(const json_t *row)
 {
-	return is_on(row, "is_lag", text_after(text_of(row, "reason"), HA_LAGS) != NULL);
+	const char *reason = text_of(row, "reason");
+
+	return is_on(row, "is_lag", text_after(reason, HA_LAGS) != NULL) ||
+		   text_after(reason, HA_AWAITS_PROMISE) != NULL;
 }
 
 /* What the member says itself of its chances, its slots and its store. */
@@ -220,8 +227,7 @@ check_reasons(Check *check)
 		if (!may_follow_on || is_spare || strcmp(text_of(row, "member"), member->name) != 0 ||
 			is_on(row, "is_eligible", true) || is_on(row, "is_for", true))
 			continue;
-		/* only the verdict reads the standby's position after the leader's */
-		if (is_about_lag(row) &&
+		if (is_left_to_verdict(row) &&
 			is_on(node_named(check->health, "members", member->name), "is_candidate", false))
 			continue;
 		check_found(check, CHECK_NOT_ELIGIBLE, NULL, "it could not take over: %s",
