@@ -117,7 +117,7 @@ latest_position(const HaNode *node, const Member *member)
 {
 	Lsn lsn = 0;
 
-	if (!ha_is_running(node) || member->xlog_location == 0)
+	if (!ha_is_running(node))
 		return member->xlog_location;
 	if (strcmp(member->name, node->settings.name) == 0)
 		lsn = ha_own_position(node);
@@ -156,7 +156,7 @@ explain_unfit(const HaNode *node, const Member *member, Lsn position, Rows *rows
 		reasons |= HA_WHY(HA_UNFIT_UNKNOWN_WAL) | HA_WHY(HA_UNFIT_LAGS) | HA_WHY(HA_UNFIT_OUTDATED);
 	if (lacks_timeline(node, member) || node->settings.is_standby_cluster)
 		reasons &= ~HA_WHY(HA_UNFIT_OUTDATED);
-	if (member->xlog_location == 0)
+	if (position == 0)
 		reasons &= ~HA_WHY(HA_UNFIT_LAGS);
 	for (HaUnfit why = HA_FIT + 1; why < HA_UNFIT_COUNT; why++)
 	{
@@ -220,7 +220,7 @@ explain_standby(const HaNode *node, const Member *member, Lsn position, Rows *ro
 		say(rows, true, node->settings.sync_mode == SYNC_PLAN_QUORUM ?
 			"is a quorum standby" :
 			"is a synchronous standby: it has every acknowledged commit");
-	if (member->xlog_location != 0 && (int64_t) lag <= node->settings.maximum_lag_on_failover)
+	if (position != 0 && (int64_t) lag <= node->settings.maximum_lag_on_failover)
 		say(rows, true, "lags by %llu bytes", (unsigned long long) lag);
 	if (member->replay_lsn != 0 && member->xlog_location > member->replay_lsn + HA_REPLAY_BACKLOG_MAX)
 		say(rows, true, "has %llu MB of received WAL to replay before it could accept writes: "

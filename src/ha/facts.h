@@ -29,6 +29,7 @@ __extension__ typedef unsigned __int128 HaFacts;
 #define HA_IS_OUTDATED		"is on an older timeline than the cluster"
 #define HA_HOLDS_REPLAY		"has WAL replay paused: run SELECT pg_wal_replay_resume() there before a switchover to it"
 #define HA_LAGS				"lags more than maximum_lag_on_failover"
+#define HA_HAS_NO_POSITION	"reports no WAL position"
 #define HA_AWAITS_PROMISE	"cannot be promoted for another "
 
 #define HA_FACTS(X) \

@@ -217,7 +217,7 @@ static const struct
 	[HA_UNFIT_PRIMARY] = { is_primary, "is not a standby", NULL },
 	[HA_UNFIT_OUTDATED] = { is_outdated, HA_IS_OUTDATED, add_timeline },
 	[HA_UNFIT_AHEAD] = { is_ahead, "is on a newer timeline than the leader", add_timeline },
-	[HA_UNFIT_UNKNOWN_WAL] = { tells_no_position, "reports no WAL position", NULL },
+	[HA_UNFIT_UNKNOWN_WAL] = { tells_no_position, HA_HAS_NO_POSITION, NULL },
 	[HA_UNFIT_LAGS] = { lags, HA_LAGS, add_lag },
 	[HA_UNFIT_REPLAY_HELD] = { is_replay_held, HA_HOLDS_REPLAY, NULL },
 };

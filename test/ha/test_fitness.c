@@ -230,6 +230,23 @@ standby_explains_by_its_own_position(void **state)
 	assert_true(is_eligible("node1"));
 }
 
+/* The first key of a running standby can lack the position for a loop_wait. */
+static void
+position_is_known_before_it_is_published(void **state)
+{
+	(void) state;
+	start_follower(HA_HOME_WORKER);
+	set_member("node1", ",\"xlog_location\":0");
+	set_member("node3", ",\"xlog_location\":0");
+	tell_view();
+	assert_true(is_eligible("node1"));
+	assert_false(is_eligible("node3"));
+
+	set_key("status", "{\"optime\":100000000}");
+	tell_view();
+	assert_false(is_eligible("node1"));
+}
+
 int
 main(void)
 {
@@ -239,6 +256,7 @@ main(void)
 		TEST(all_say_the_same),
 		TEST(leader_explains_by_its_senders),
 		TEST(standby_explains_by_its_own_position),
+		TEST(position_is_known_before_it_is_published),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -197,8 +197,8 @@ ask(Check *check, const char *endpoint, Error *error)
 }
 
 /*
- * Is this element of "explain" left to the verdict?  Only that reads a standby's position after the
- * leader's, and a promise in failsafe mode expires as the leader lock does.  Members up to version
+ * Is this element of "explain" left to the verdict?  Only that reads a standby's position from the
+ * leader, and a promise in failsafe mode expires as the leader lock does.  Members up to version
  * 1.3 send no "is_lag".
  */
 static bool
@@ -207,7 +207,7 @@ is_left_to_verdict(const json_t *row)
 	const char *reason = text_of(row, "reason");
 
 	return is_on(row, "is_lag", text_after(reason, HA_LAGS) != NULL) ||
-		   text_after(reason, HA_AWAITS_PROMISE) != NULL;
+		   strcmp(reason, HA_HAS_NO_POSITION) == 0 || text_after(reason, HA_AWAITS_PROMISE) != NULL;
 }
 
 /* What the member says itself of its chances, its slots and its store. */
