@@ -56,6 +56,9 @@ explain_failsafe(const HaNode *node, const Member *member, int64_t now_ms, Rows 
 		is_listed = is_listed || strcmp(ha_failsafe_listed(node, i)->name, member->name) == 0;
 	if (ha_failsafe_listed(node, 0) != NULL && !is_listed)
 		say(rows, false, "is not in the /failsafe key: a leader without the DCS would not contact it");
+	if (!is_self && is_listed && ha_failsafe_deadline_ms(node) > now_ms)
+		say(rows, false, HA_AWAITS_PROMISE "%lld ms or more: it " HA_HAS_PROMISED,
+			(long long) (ha_failsafe_deadline_ms(node) - now_ms));
 	if (!is_self)
 		return;
 	if (ha_failsafe_holds(node) && ha_failsafe_deadline_ms(node) > now_ms)

@@ -461,6 +461,29 @@ expired_promise_is_not_explained(void **state)
 		assert_null(strstr(rows[i].reason, "for another"));
 }
 
+static int
+count_explained_promises(int64_t at_ms)
+{
+	HaExplanation rows[32];
+	int n_promises = 0;
+
+	for (int i = ha_explain(node, at_ms, rows, 32); i-- > 0;)
+		n_promises += !rows[i].is_eligible && strstr(rows[i].reason, HA_AWAITS_PROMISE) != NULL;
+	return n_promises;
+}
+
+static void
+leader_explains_promises(void **state)
+{
+	(void) state;
+	lead_alone();
+	assert_int_equal(count_explained_promises(now), 0);
+	vote("node2", true, "");
+	vote("node3", true, "");
+	assert_int_equal(count_explained_promises(now), 2);
+	assert_int_equal(count_explained_promises(ha_failsafe_deadline_ms(node)), 0);
+}
+
 /* A home that takes over from one that died has it from the page. */
 static void
 page_keeps_the_promise(void **state)
@@ -557,6 +580,7 @@ main(void)
 		TEST(who_promises_nothing),
 		TEST(promise_lasts),
 		TEST(expired_promise_is_not_explained),
+		TEST(leader_explains_promises),
 		TEST(page_keeps_the_promise),
 		TEST(new_page_binds),
 		TEST(late_lease_is_given_back),
