@@ -1048,7 +1048,7 @@ const CtlCommand ctl_commands[] = {
 	  .examples = "patroni_ctl query -U postgres -c 'TABLE patroni.member'" },
 	{ .name = "reinit",
 	  .help = "Replace a member's data directory with a new clone.\n"
-			  "Its own data is lost.\n"
+			  "Its own data is lost. With --force, a running clone starts over.\n"
 			  "See docs/operations.md#reinitializing-a-standby.",
 	  .arguments = CLUSTER_MEMBERS, .least = 1, .most = -1, .has_scope = true,
 	  .options = reinit_options, .run = command_reinit,
