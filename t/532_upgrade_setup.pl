@@ -72,7 +72,9 @@ sub change_release
 	}
 	like($hosts->run_on(1, 'patroni_ctl restore --latest --force'), qr/^1 .*does not run patroni_bgw .*--rolling/s, 'a restore is refused, and names the next step')
 	  if $name eq 'new';
+	like($hosts->run_on(1, 'patroni_ctl check'), qr/still runs the former library.*--rolling/s, 'check asks for that step too') if $name eq 'new';
 	like($hosts->on(1, $page->fetch('Upgrading patroni_bgw', 'patroni_ctl restart') . ' --force'), qr/Success/, 'the servers are restarted');
+	unlike($hosts->run_on(1, 'patroni_ctl check'), qr/former library/, '... and have the new library') if $name eq 'new';
 	if ($extension_sql) { $hosts->on(leader(), $superuser, input => $extension_sql); }
 	else { step(leader(), 'runuser'); }
 	for my $host (@nodes)

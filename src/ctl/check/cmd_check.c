@@ -384,6 +384,7 @@ check_member(Check *check)
 	bool responds = status != NULL || check->ctl->has_rejected_certificate;
 	const json_t *ours = json_object_get(status, "patroni_bgw");
 	const json_t *first = json_object_get(check->alike, "the version");
+	const char *loaded = check->member->known.product_version;
 
 	check->is_mixed = status != NULL && first != NULL &&
 					  (ours == NULL) != (strcmp(text_of(first, "value"), "Patroni") == 0);
@@ -396,6 +397,10 @@ check_member(Check *check)
 					check->is_mixed
 						? "migrate the remaining members; see docs/migrate-from-patroni.md"
 						: "see docs/upgrade.md");
+	/* the worker writes the member key, and the supervisor serves the REST API */
+	if (ours != NULL && loaded[0] != '\0' && strcmp(loaded, text_of(ours, "version")) != 0)
+		check_remark(check, CHECK_SERVER_UPDATED, NULL,
+					 "patroni_bgw was updated, but the server still runs the former library");
 	if (is_on(status, "watchdog_failed", false))
 		check_found(check, CHECK_WATCHDOG_FAILED, NULL,
 					"its watchdog is required and cannot be used");
