@@ -22,6 +22,23 @@ my $cluster = backed_up_cluster(lc $store, store => $store, members => 2,
 	config => sub { $_[1]{restapi}{authentication} = { username => 'operator', password => 'rest' } });
 my $leader = $cluster->settle;
 
+# Begin a restore whose primary finds the leader key that an interrupted acquisition leaves in etcd 2.  The key outlasts
+# retry_timeout.  Until it is written, a former leader's lease in the key "owner" keeps the primary from the lock.
+sub restore_with_abandoned_claim
+{
+	my (@words) = @_;
+	my $etcd = $cluster->{store};
+
+	PatroniCluster::spew($cluster->{gate}, '');
+	$cluster->run_beside('restore', [ $ENV{PATRONI_CTL}, '-c', $leader->{yaml}, @words ]);
+	$cluster->wait_for('the recovery runs, without a leader', sub { -e "$cluster->{gate}.reached" && !defined $cluster->key('leader') });
+	$etcd->put('owner', '{"session":"3600s-0","released":false}');
+	unlink $cluster->{gate};
+	$cluster->wait_for('the primary is started', sub { $cluster->operation->{phase} eq 'start' });
+	$etcd->put('leader?ttl=20', $leader->{name}) or die "could not write the leader key\n";
+	return $etcd->put('owner', undef);
+}
+
 test_contract($cluster, 'keys');
 
 like($leader->ctl(qw(edit-config --force --set backup.options.compress-level=1)), qr/^0 /, 'a change that the members try first is stored');
@@ -39,7 +56,13 @@ is($cluster->settle->{name}, $leader->{name}, 'it has the same primary');
 
 $leader->sql($_) for 'CREATE TABLE t AS SELECT 42', "SELECT pg_create_restore_point('before')", 'DROP TABLE t';
 archive_segment($leader);
-like($leader->ctl(qw(restore --name before --force)), qr/^0 /, 'a restore succeeds');
+my @restore = qw(restore --name before --force);
+my $offset = $leader->log_size;
+
+restore_with_abandoned_claim(@restore) if $store eq 'Etcd2';
+like($leader->ctl(@restore), qr/^0 (?!.*not ready)/s, 'a restore succeeds');
+is($leader->sql('CREATE TABLE u AS SELECT 1; TABLE u'), 1, 'the primary accepts writes at once');
+unlike($leader->log_text($offset), qr/demot/, 'it was not demoted');
 $cluster->settle;
 is($_->sql('TABLE t'), 42, "$_->{name} has the dropped table") for $cluster->nodes;
 

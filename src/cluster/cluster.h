@@ -385,6 +385,7 @@ extern void cluster_view_apply(ClusterView *view, const ClusterKey *key);
 extern const Member *cluster_find_member(const ClusterView *view, const char *name);
 extern const MemberRequest *cluster_find_request(const ClusterView *view, const char *member);
 extern bool cluster_is_leader(const ClusterView *view, const char *name);
+extern bool cluster_lock_is_unconfirmed(const ClusterView *view);
 extern bool cluster_is_unreachable(const ClusterView *view, const Member *member);
 /* patroni/dcs/__init__.py, Cluster.timeline: last entry + 1; exactly [] is 1; missing is 0. */
 extern uint32_t cluster_timeline(const ClusterView *view);

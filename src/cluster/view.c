@@ -542,6 +542,19 @@ cluster_is_leader(const ClusterView *view, const char *name)
 }
 
 /*
+ * Does the leader key name a member that may be unable to renew it?  A resume would demote that
+ * member.  In a DCS without transactions, an interrupted acquisition leaves such a key until it
+ * expires (a claim, in dcs/operation.c).  The holder of the lock moves its own key to the same session.
+ */
+bool
+cluster_lock_is_unconfirmed(const ClusterView *view)
+{
+	const Member *leader = view->has_leader ? cluster_find_member(view, view->leader) : NULL;
+
+	return leader != NULL && strcmp(leader->session, view->leader_session) != 0;
+}
+
+/*
  * Does that member's key say "running", although the leader's key lists it as missing heartbeats?
  * False when out of memory.  This is for display and the health verdict, never for an HA decision.
  */

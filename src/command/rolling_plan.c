@@ -813,20 +813,6 @@ needs_election(const Plan *plan)
 		   has_text(status, "role", "replica");
 }
 
-/*
- * In a DCS without transactions, an interrupted acquisition leaves a leader key that names the
- * member, but that it cannot renew (a claim, in dcs/operation.c).  A resume would demote it.  A member
- * that holds the lock moves its own key to the same session, at the latest with the next renewal.
- */
-static bool
-is_lock_unconfirmed(const Plan *plan)
-{
-	const ClusterView *view = plan->view;
-	const Member *leader = view->has_leader ? cluster_find_member(view, view->leader) : NULL;
-
-	return leader != NULL && strcmp(leader->session, view->leader_session) != 0;
-}
-
 /* The cluster is resumed when the primary has the leader lock again, so there is no election. */
 static void
 next_of_start(Plan *plan)
@@ -840,7 +826,7 @@ next_of_start(Plan *plan)
 	else if (!is_leader_next && !plan->facts->settings->is_standby_cluster &&
 			 !needs_election(plan) && !is_leader_serving(plan))
 		return;
-	else if (name == NULL && is_lock_unconfirmed(plan))
+	else if (name == NULL && cluster_lock_is_unconfirmed(plan->view))
 		(void) wait_for(plan, "\"%s\" to confirm the leader lock", leader_of(plan));
 	else if (name == NULL)
 		begin_step(plan, "resume", NULL, config_version(plan), json_string("resuming the cluster"));

@@ -210,6 +210,9 @@ write_pause(Agent *agent, bool is_paused)
 {
 	Error error;
 
+	if (!is_paused && agent_is_paused(agent) &&
+		cluster_lock_is_unconfirmed(store_view(agent->store)))
+		return false;
 	return is_written(store_set_pause(agent->store, is_paused, &error), "config", &error);
 }
 
@@ -228,7 +231,7 @@ acquire_pause(Agent *agent)
 
 /*
  * Begin or end the operation's own pause; an operator's pause is left alone.  False: try again.
- * Pointers into the record become invalid.
+ * It is not ended while the leader lock is unconfirmed.  Pointers into the record become invalid.
  */
 bool
 agent_set_pause(Agent *agent, bool is_paused)

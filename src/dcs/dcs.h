@@ -109,7 +109,7 @@ typedef struct DcsReply
 	DcsOperation operation;
 	DcsOutcome	outcome;
 	bool		session_lost;	/* with DCS_LOST_RACE */
-	bool		must_move_member;	/* DONE of DCS_RENEW: the member key is under an earlier
+	bool must_move_member;		/* DONE of a renewal or claim: the member key is under an earlier
 									 * session, and expires with it unless it is written */
 	int64_t		sent_at_ms;		/* clock_now_ms() before the first byte went out */
 	int64_t		lease_ms;		/* DONE of DCS_RENEW and DCS_ACQUIRE_LEADER: for how long no

@@ -828,6 +828,7 @@ claim_won(DcsPending *pending)
 					operation->claim_version);
 	pending->sent_at_ms = operation->extension.sent_at_ms;
 	pending->reply.lease_ms = operation->extension.lease_ms;
+	pending->reply.must_move_member = dcs_must_move_member(link->dcs);
 	operation_end(pending, DCS_DONE, operation->claim_version, NULL);
 }
 

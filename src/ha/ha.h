@@ -680,7 +680,7 @@ extern bool ha_node_load(HaNode *node, const char *saved, int64_t now_ms);
 
 /*
  * Should the supervisor keep the baton?  True while a task runs, a goal is
- * under way or the server is not running.
+ * under way, the leader lock is being acquired or the server is not running.
  */
 extern bool ha_wants_supervisor(const HaNode *node);
 

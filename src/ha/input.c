@@ -172,18 +172,25 @@ is_primary_down(const HaNode *node)
 }
 
 static void
-renewal_replied(HaNode *node, const HaReply *reply)
+publish_member_again(HaNode *node)
 {
-	if (ha_lease_renewal_replied(node, reply) && !reply->must_move_member)
-		return;
 	free(node->published.member_text);
 	node->published.member_text = NULL;
+}
+
+static void
+renewal_replied(HaNode *node, const HaReply *reply)
+{
+	if (!ha_lease_renewal_replied(node, reply) || reply->must_move_member)
+		publish_member_again(node);
 }
 
 static void
 acquire_replied(HaNode *node, const HaReply *reply)
 {
 	ha_lease_acquire_replied(node, reply);
+	if (reply->must_move_member)
+		publish_member_again(node);
 	node->race.purpose = RACE_NONE;
 }
 

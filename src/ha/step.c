@@ -214,6 +214,9 @@ ha_step(HaNode *node, int64_t now_ms, const HaInput *input, HaActions *actions)
 bool
 ha_wants_supervisor(const HaNode *node)
 {
+	/* an abandoned acquisition can block the lock for ttl: cluster_lock_is_unconfirmed() */
+	if (ha_is_pending(node, FOR_ACQUIRE))
+		return true;
 	return node->goal != HA_GOAL_NONE || node->task != HA_TASK_NONE ||
 		ha_is_bootstrapping(node) || !ha_is_running(node);
 }

@@ -443,6 +443,8 @@ test_contract(DcsConfig *config, bool has_transactions)
 		   strcmp(view_of(b)->members[0].session, dcs_session(a->dcs)) == 0,
 	   "watch delivers the member");
 	ok(acquire(a, "a") == DCS_DONE && a->reply.version > 0 && a->reply.sent_at_ms > 0, "acquire");
+	ok(a->reply.must_move_member == !has_transactions,
+	   "after a claim, the member key has to move to its session");
 	ok(cluster_is_leader(view_of(a), "a"), "own write shows at once");
 	ok(UNTIL(cluster_is_leader(view_of(b), "a"), PATIENCE_MS), "watch delivers the leader");
 	ok(acquire(b, "b") == DCS_LOST_RACE, "second acquire loses");

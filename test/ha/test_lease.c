@@ -238,6 +238,25 @@ renews_less_often_at_rest(void **state)
 }
 
 static void
+control_stays_during_an_acquisition(void **state)
+{
+	const HaOutcome outcomes[] = { HA_OUTCOME_DONE, HA_OUTCOME_LOST_RACE, HA_OUTCOME_UNKNOWN };
+
+	(void) state;
+	for (size_t i = 0; i < sizeof(outcomes) / sizeof(outcomes[0]); i++)
+	{
+		create(HA_HOME_SUPERVISOR);
+		set_key("leader", NULL);
+		be_primary();
+		tell_all();
+		expect_rule("retake-lease");
+		assert_true(ha_wants_supervisor(node));
+		reply_to(last(HA_ACQUIRE), outcomes[i], false, now, revision + 1);
+		assert_false(ha_wants_supervisor(node));
+	}
+}
+
+static void
 old_views_say_nothing(void **state)
 {
 	uint64_t version;
@@ -557,6 +576,7 @@ main(void)
 		TEST(renews_less_often_at_rest),
 		TEST(slow_renewals_overlap),
 		TEST(expired_lease_is_abandoned),
+		TEST(control_stays_during_an_acquisition),
 		TEST(old_views_say_nothing),
 		TEST(acquisition_tells_what_it_knows),
 		TEST(acquisition_claims_the_timeline),

@@ -293,6 +293,38 @@ member_key_moves_to_a_new_session(void **state)
 	}
 }
 
+/* In a DCS without transactions, each acquisition has a session of its own. */
+static void
+member_key_moves_after_an_acquisition(void **state)
+{
+	(void) state;
+	for (int must_move = 0; must_move <= 1; must_move++)
+	{
+		HaInput input = { .kind = HA_INPUT_REPLY };
+
+		create(HA_HOME_WORKER);
+		set_key("leader", NULL);
+		be_primary();
+		tell_all();
+		input.reply = (HaReply){ .id = last(HA_ACQUIRE)->request_id,
+								 .outcome = HA_OUTCOME_DONE,
+								 .must_move_member = must_move,
+								 .sent_at_ms = now };
+		while (count(HA_PUT_MEMBER) > 0)
+		{
+			const HaAction put = *last(HA_PUT_MEMBER);
+
+			set_key("members/node1", put.text);
+			forget();
+			reply_to(&put, HA_OUTCOME_DONE, false, now, 0);
+			tell_view();
+		}
+		forget();
+		step(&input);
+		assert_int_equal(count(HA_PUT_MEMBER), must_move);
+	}
+}
+
 int
 main(void)
 {
@@ -303,6 +335,7 @@ main(void)
 		TEST(new_primary_asks_for_a_checkpoint),
 		TEST(member_key_is_written_again),
 		TEST(member_key_moves_to_a_new_session),
+		TEST(member_key_moves_after_an_acquisition),
 		TEST(overtaken_state_is_written_again_soon),
 		TEST(refused_key_is_written_though_it_is_right),
 		TEST(wakes_for_the_member_key_when_wal_moves),
