@@ -22,21 +22,25 @@ my $cluster = backed_up_cluster(lc $store, store => $store, members => 2,
 	config => sub { $_[1]{restapi}{authentication} = { username => 'operator', password => 'rest' } });
 my $leader = $cluster->settle;
 
-# Begin a restore whose primary finds the leader key that an interrupted acquisition leaves in etcd 2.  The key outlasts
-# retry_timeout.  Until it is written, a former leader's lease in the key "owner" keeps the primary from the lock.
-sub restore_with_abandoned_claim
-{
-	my (@words) = @_;
-	my $etcd = $cluster->{store};
+my @restore = qw(restore --name before --force);
 
+# Begin a restore, which waits until the gate is removed.
+sub begin_restore
+{
+	my ($name, @options) = @_;
+
+	unlink "$cluster->{gate}.reached";
 	PatroniCluster::spew($cluster->{gate}, '');
-	$cluster->run_beside('restore', [ $ENV{PATRONI_CTL}, '-c', $leader->{yaml}, @words ]);
-	$cluster->wait_for('the recovery runs, without a leader', sub { -e "$cluster->{gate}.reached" && !defined $cluster->key('leader') });
-	$etcd->put('owner', '{"session":"3600s-0","released":false}');
-	unlink $cluster->{gate};
-	$cluster->wait_for('the primary is started', sub { $cluster->operation->{phase} eq 'start' });
-	$etcd->put('leader?ttl=20', $leader->{name}) or die "could not write the leader key\n";
-	return $etcd->put('owner', undef);
+	$cluster->run_beside($name, [ $ENV{PATRONI_CTL}, '-c', $leader->{yaml}, @restore, @options ]);
+	return $cluster->wait_for('the recovery runs, without a leader', sub { -e "$cluster->{gate}.reached" && !defined $cluster->key('leader') });
+}
+
+# Write the leader key that an interrupted acquisition leaves in etcd 2.
+sub abandon_claim
+{
+	my ($seconds) = @_;
+
+	return $cluster->{store}->put("leader?ttl=$seconds", $leader->{name}) || die "could not write the leader key\n";
 }
 
 test_contract($cluster, 'keys');
@@ -56,10 +60,26 @@ is($cluster->settle->{name}, $leader->{name}, 'it has the same primary');
 
 $leader->sql($_) for 'CREATE TABLE t AS SELECT 42', "SELECT pg_create_restore_point('before')", 'DROP TABLE t';
 archive_segment($leader);
-my @restore = qw(restore --name before --force);
 my $offset = $leader->log_size;
 
-restore_with_abandoned_claim(@restore) if $store eq 'Etcd2';
+if ($store eq 'Etcd2')
+{
+	begin_restore('canceled', '--timeout', 30);
+	abandon_claim(45);
+	$leader->succeeds(qw(restore --cancel));
+	unlink $cluster->{gate};
+	like($leader->ctl('restore'), qr/^1 .*was canceled/s, 'a restore is undone under a claim that outlasts its timeout');
+	ok(!$cluster->key_json('config')->{pause}, 'and the cluster is resumed');
+	is($cluster->settle->{name}, $leader->{name}, 'with the same primary');
+
+	# A former leader's lease in the key "owner" keeps the restored primary from the lock until the claim is there.
+	begin_restore('completed');
+	$cluster->{store}->put('owner', '{"session":"3600s-0","released":false}');
+	unlink $cluster->{gate};
+	$cluster->wait_for('the primary is started', sub { $cluster->operation->{phase} eq 'start' });
+	abandon_claim(20);
+	$cluster->{store}->put('owner', undef);
+}
 like($leader->ctl(@restore), qr/^0 (?!.*not ready)/s, 'a restore succeeds');
 is($leader->sql('CREATE TABLE u AS SELECT 1; TABLE u'), 1, 'the primary accepts writes at once');
 unlike($leader->log_text($offset), qr/demot/, 'it was not demoted');

@@ -461,7 +461,11 @@ step_resume(void *context)
 	Restore *restore = context;
 
 	if (!restore->record.stays_paused && !agent_set_pause(&restore->agent, false))
+	{
+		/* after a timeout, the cluster would remain without automatic failover */
+		restore->loop.phase_ms = clock_now_ms();
 		return restore_wait(restore, "could not resume the cluster");
+	}
 	return restore->is_restoring ? site_restore_withdraw(restore) : STEP_DONE;
 }
 
