@@ -134,6 +134,19 @@ shows('password_expires', 'note|problem|node1', 'an expired password that is not
 $one->sql(q{ALTER ROLE rewinder VALID UNTIL 'infinity'});
 set_rules(@rules);
 
+# A slow check would go on to log in with the passwords that it began with.
+my $agent = $cluster->wait_for('a check is suspended', sub {
+	for my $pid (split ' ', (PatroniCluster::run_command([ 'pgrep', '-P', $one->{supervisor_pid}, '-f', 'check-agent' ]))[1])
+	{
+		return $pid if kill('STOP', $pid) && ((PatroniCluster::process_stat($pid))[0] // '') eq 'T';
+	}
+	return 0;
+});
+$one->succeeds(qw(rotate-password --force rewind));
+ok(!kill('CONT', $agent), 'a rotation of a password cancels the check in progress');
+wait_for_checks(1);
+shows('login_fails', '', 'and the next one logs in');
+
 $cluster->edit_config({ health => { check_interval => 0 } });
 $two->wait_for_sql('SELECT checked_at IS NULL FROM patroni.last_check');
 $cluster->delete_key('checks');

@@ -34,6 +34,7 @@ static struct
 {
 	pid_t pid; /* also of its process group; 0 = none */
 	int output_fd;
+	int64_t serial; /* of the passwords that it began with; a rotation cancels it */
 	bool is_canceled;
 	bool has_warned; /* of a failure, and no check has succeeded since */
 
@@ -103,6 +104,7 @@ start_check(Supervisor *supervisor)
 		return;
 	}
 	driver.pid = pid;
+	driver.serial = rotation_watch_serial(supervisor);
 	driver.is_canceled = false;
 }
 
@@ -166,7 +168,7 @@ check_driver_turn(Supervisor *supervisor)
 		driver.reloaded_ms = 0;
 	if (driver.pid != 0)
 	{
-		driver.is_canceled |= !can_check;
+		driver.is_canceled |= !can_check || driver.serial != rotation_watch_serial(supervisor);
 		if (driver.is_canceled || now_ms > driver.last_ms + RUN_LIMIT_MS)
 			(void) kill(driver.pid, SIGKILL);
 		return;
