@@ -32,6 +32,27 @@ can_switch_over(const SiteLease *lease, const SiteReport *target, char why[CLUST
 
 /* See sites.h. */
 bool
+site_lease_is_contested(const SitesView *sites)
+{
+	const SiteLease *lease = &sites->lease;
+	const SiteReport *other = sites_other_report(sites, lease->site);
+
+	return other != NULL && other->term == lease->term &&
+		   strcmp(other->primary_site, lease->site) != 0;
+}
+
+/* See sites.h. */
+bool
+site_request_is_voided_by_renewal(const SiteRequest *request, const SitesView *sites)
+{
+	if (request->is_choice && strcmp(request->target, sites->lease.site) == 0 &&
+		site_lease_is_contested(sites))
+		return false;
+	return request->is_failover && request->number != sites->lease.number;
+}
+
+/* See sites.h. */
+bool
 site_request_make(SiteRequest *request, const SitesView *sites, char why[CLUSTER_REASON_MAX])
 {
 	const SiteLease *lease = &sites->lease;
@@ -54,6 +75,8 @@ site_request_make(SiteRequest *request, const SitesView *sites, char why[CLUSTER
 		memcpy(request->target, target->site, sizeof(request->target));
 	request->exists = true;
 	request->is_forced = is_forced;
+	request->is_choice =
+		is_forced && strcmp(request->target, lease->site) == 0 && site_lease_is_contested(sites);
 	request->term = lease->term;
 	request->number = lease->number;
 	if (is_forced)
@@ -110,12 +133,12 @@ site_request_outcome(const SiteRequest *request, const SitesView *sites,
 		snprintf(why, CLUSTER_REASON_MAX, "the site lease has changed since the request");
 		return SITE_REQUEST_REFUSED;
 	}
-	else if (request->is_failover && lease->number != request->number)
+	else if (site_request_is_voided_by_renewal(request, sites))
 	{
-		snprintf(
-			why, CLUSTER_REASON_MAX,
-			"site \"%s\" still renews the site lease; use a site switchover, or stop that site",
-			lease->site);
+		snprintf(why, CLUSTER_REASON_MAX, "site \"%s\" %s", lease->site,
+				 strcmp(request->target, lease->site) == 0
+					 ? "is already the primary site"
+					 : "still renews the site lease; use a site switchover, or stop that site");
 		return SITE_REQUEST_REFUSED;
 	}
 	else if (request->is_failover && target != NULL)

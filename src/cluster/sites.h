@@ -183,9 +183,10 @@ typedef struct SiteRequest
 	bool is_failover;  /* else a planned switchover */
 	bool accepts_loss; /* a failover ignores the lag limit and the timeline */
 	bool is_forced;	   /* the operator confirms that the other site is off, and accepts any loss */
+	bool is_choice;	   /* it was forced while the target held a contested lease */
 	char target[CLUSTER_SITE_MAX];
 	uint64_t term;	 /* of the lease; the request is void in another */
-	uint64_t number; /* of the lease; a failover is void when the lease is written again */
+	uint64_t number; /* of the lease; see site_request_is_voided_by_renewal() */
 	int64_t at_ms;	 /* wall clock */
 	int64_t wait_ms; /* how long the primary waits for the other site to stream and catch up */
 } SiteRequest;
@@ -279,6 +280,16 @@ typedef enum SiteOutcome
 	SITE_REQUEST_DONE, /* the target site has a primary */
 	SITE_REQUEST_REFUSED,
 } SiteOutcome;
+
+/* Does the other site report the term of the lease, but not its holder as the primary site? */
+extern bool site_lease_is_contested(const SitesView *sites);
+
+/*
+ * Is this a failover that is void because the lease was written after the request was made?
+ * The choice of a contested lease's holder is not, since that site renews the lease until it
+ * sees the request.
+ */
+extern bool site_request_is_voided_by_renewal(const SiteRequest *request, const SitesView *sites);
 
 /*
  * Complete a request whose id, is_failover, accepts_loss, is_forced, target and at_ms are set;

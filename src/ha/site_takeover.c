@@ -151,7 +151,8 @@ failover_request(const HaNode *node)
 	const SiteLease *lease = &node->site.witness.lease;
 
 	if (!request->exists || !request->is_failover || !ha_site_is_own(node, request->target) ||
-		request->term != lease->term || request->number != lease->number ||
+		request->term != lease->term ||
+		site_request_is_voided_by_renewal(request, &node->site.witness) ||
 		!ha_site_request_is_fresh(node))
 		return NULL;
 	return request;
@@ -351,13 +352,10 @@ least_allowed_lsn(const HaNode *node)
 bool
 ha_site_is_chosen(const HaNode *node)
 {
-	const SiteReport *other =
-		sites_other_report(&node->site.witness, node->settings.multisite.name);
 	const SiteRequest *request = failover_request(node);
 
 	return request != NULL && request->is_forced && node->site.standing == SITE_OURS &&
-		   other != NULL && other->term == request->term &&
-		   !ha_site_is_own(node, other->primary_site) && may_be_forced(node);
+		   site_lease_is_contested(&node->site.witness) && may_be_forced(node);
 }
 
 /* Write the lease if this member may, although it cannot simply renew it. */

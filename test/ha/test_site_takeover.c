@@ -383,6 +383,55 @@ operator_chooses_between_diverged_sites(void **state)
 	expect_holder("north", 3);
 }
 
+/* Request a forced failover to north, which renews the lease before the request is written. */
+static SiteRequest
+request_across_renewal(void)
+{
+	SiteRequest request = { .id = "late",
+							.is_failover = true,
+							.is_forced = true,
+							.target = "north",
+							.at_ms = 1700000000000 + now };
+	char why[CLUSTER_REASON_MAX];
+
+	assert_true(site_request_make(&request, sites(), why));
+	pass(10000);
+	assert_true(site_lease().number > request.number);
+	set_witness(SITE_KEY_REQUEST, site_request_to_text(&request));
+	return request;
+}
+
+static void
+own_renewal_does_not_void_the_choice_of_a_site(void **state)
+{
+	SiteRequest request;
+
+	(void) state;
+	start_primary_site();
+	south_reports(1, "south");
+	request = request_across_renewal();
+	expect_outcome(&request, SITE_REQUEST_PENDING, "");
+	tell_witness();
+	serve();
+	expect_holder("north", 2);
+	expect_outcome(&request, SITE_REQUEST_DONE, "");
+
+	/* a request from before the divergence was reported is no choice */
+	start_primary_site();
+	request = request_across_renewal();
+	south_reports(1, "south");
+	pass(10000);
+	expect_holder("north", 1);
+	expect_outcome(&request, SITE_REQUEST_REFUSED, "already the primary site");
+
+	/* and none is needed once the other site follows */
+	request = request_across_renewal();
+	south_reports(1, "north");
+	pass(10000);
+	expect_holder("north", 1);
+	expect_outcome(&request, SITE_REQUEST_REFUSED, "already the primary site");
+}
+
 static void
 observing_standby_without_a_role_is_not_promoted(void **state)
 {
@@ -773,6 +822,7 @@ main(void)
 		TEST(restore_after_emptying_is_detected),
 		TEST(restored_lease_is_replaced_only_by_force),
 		TEST(operator_chooses_between_diverged_sites),
+		TEST(own_renewal_does_not_void_the_choice_of_a_site),
 		TEST(observing_standby_without_a_role_is_not_promoted),
 		TEST(standby_site_that_forgets_its_role_waits),
 		TEST(site_that_may_write_without_the_lease_is_not_replaced),
