@@ -30,7 +30,7 @@ like($node->log_text, qr/Rule "claim-expired"/, 'after the first claim has expir
 
 like(fail_over(''), qr/ERROR: +55000: .*is not possible/, 'a refusal');
 lose_replies('/service/witness/sites_request');
-like(fail_over('other_site_is_off => true'), qr/ERROR: +55000: .*still renews/, 'a write without a reply is read back');
+like(fail_over('other_site_is_off => true'), qr/ERROR: +55000: .*failed: site "north" is already the primary site/, 'a write without a reply is read back');
 lose_replies('/service/witness/sites_request reads');
 like(fail_over('other_site_is_off => true'), qr/ERROR: +08007: .*may or may not/, 'an unknown outcome');
 lose_replies('');
