@@ -50,6 +50,18 @@ subtest 'one site' => sub {
 
 	succeeds($primary, qw(node remove), $removed);
 	is(sync_standby_of($primary), $other->{name}, 'the other standby is synchronous at once');
+
+	# Commands wait for this field: until the write arrives, the DCS shows the former standbys.
+	my $is_changing = sub { $primary->rest('/patroni')->{json}{patroni_bgw}{sync_changing} ? 1 : 0 };
+
+	is($is_changing->(), 0, 'no change of the synchronous standbys is pending');
+	$cluster->freeze_etcd;
+	$other->freeze('server');
+	$primary->sql('SELECT pg_terminate_backend(pid) FROM pg_stat_replication');
+	$cluster->is_soon($is_changing, 1, 'the primary reports a pending write of the key "sync"');
+	$cluster->thaw_etcd;
+	$other->thaw;
+	$cluster->is_soon($is_changing, 0, 'until it has taken effect');
 };
 
 subtest 'two sites' => sub {

@@ -206,7 +206,9 @@ has_final_rank(const ReadyFacts *facts, const Member *member, Unready *why)
 			   await(why, HA_WAIT_BRIEFLY, "\"%s\" to connect to the primary", member->name);
 	for (int i = 0; i < view->n_members; i++)
 		candidates[i] = describe_candidate(facts, &view->members[i]);
-	return (sync_plan_keeps(&input, &candidates[member - view->members]) &&
+	/* a change that the leader has already sent can still remove the standby */
+	return (!json_is_true(own_field(facts, view->leader, "sync_changing")) &&
+			sync_plan_keeps(&input, &candidates[member - view->members]) &&
 			!sync_member_is_replaced(view, member->name)) ||
 		   await(why, HA_WAIT_FULLY, "the primary to update the synchronous state of \"%s\"",
 				 member->name);

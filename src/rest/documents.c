@@ -268,6 +268,8 @@ fence_to_json(const RestFacts *facts)
 	}
 	if (facts->is_primary)
 		set(json, "commits_blocked", json_boolean(commits_are_blocked(facts->status->postgres)));
+	if (facts->is_primary && facts->status->is_sync_changing)
+		set(json, "sync_changing", json_true());
 	/* a stalled disk can also keep this member's key from being written or seen */
 	if (facts->is_running && concerns_have(facts->status->postgres->concerns, CONCERN_SLOW))
 		set(json, "slow", json_true());

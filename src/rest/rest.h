@@ -62,6 +62,7 @@ typedef struct RestStatus
 	int64_t replayed_at_ms;     /* commit time of the last transaction replayed; 0 unknown */
 	Lsn upstream_end_lsn;       /* end of WAL that the upstream server last reported; 0 unknown */
 	const json_t *senders;      /* array of {client_addr, sync_priority}; NULL: not known */
+	bool is_sync_changing;		/* HaSyncReport.is_settling, as the worker last reported it */
 	const Takeovers *takeovers; /* NULL: not measured */
 	const json_t *health;       /* verdict_of(); NULL: none yet */
 	const char *previous_settings; /* whose new values prevented the start; NULL: none */

@@ -116,6 +116,7 @@ got_home_message(void *context, const char *type, const json_t *message)
 			(int64_t) json_integer_value(json_object_get(message, "replayed_at_ms"));
 		supervisor->upstream_end_lsn =
 			(Lsn) json_integer_value(json_object_get(message, "upstream_end_lsn"));
+		supervisor->is_sync_changing = json_is_true(json_object_get(message, "sync_changing"));
 		json_decref(supervisor->senders);
 		supervisor->senders = json_incref(json_object_get(message, "senders"));
 	}

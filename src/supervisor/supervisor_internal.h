@@ -131,6 +131,7 @@ typedef struct Supervisor
 	SupervisorEnd end;
 	int64_t replayed_at_ms;	 /* told by the worker with its last answer; 0 = unknown */
 	Lsn upstream_end_lsn;	 /* likewise */
+	bool is_sync_changing;	 /* likewise */
 	json_t *senders;		 /* likewise; owned, NULL = unknown */
 	json_t *snapshot;		 /* the worker's last one; owned, NULL = none */
 	int64_t overview_ask_ms; /* it is not asked for another before */

@@ -234,6 +234,10 @@ send_message(void *context, json_t *message, const HaPostgres *postgres)
 	/* who asks is told as well what changes all the time */
 	if (postgres != NULL && json_object_get(message, "id") != NULL)
 	{
+		HaSyncReport sync;
+
+		ha_sync_report(host_node(worker->host), &sync);
+		json_object_set_new(message, "sync_changing", json_boolean(sync.is_settling));
 		json_object_set_new(message, "replayed_at_ms", json_integer(observer_replayed_at_ms()));
 		if (postgres->is_streaming)
 			json_object_set_new(message, "upstream_end_lsn", json_integer((json_int_t) upstream_end_lsn()));

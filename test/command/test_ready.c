@@ -56,6 +56,7 @@ static const struct
 	{ "{'c':{'xlog':{'replayed_location':8},'patroni_bgw':{'replay_held':true}}}", 0, "catch up" },
 	{ "{'members/c':{'timeline':1}}", FULL, "\"c\" to publish" },
 	{ "{'c':{'patroni_bgw':{'missing_slot':'feed'}}}", BRIEF, "slot feed" },
+	{ "{'a':{'patroni_bgw':{'sync_changing':true}}}", FULL, "synchronous state" },
 	{ "{" ONLY_B "}", FULL, "synchronous state of \"c\"" },
 	{ "{" ONLY_B ",'members/c':{'tags':{'nosync':true}}}", 0, NULL },
 	{ "{" ONLY_B ",'members/c':{'tags':{'replicatefrom':'b'}}}", 0, NULL },
