@@ -83,14 +83,38 @@ stop_beside_consumers('no_worker', sub {
 command(qw(pause --wait), $scope);
 stop_beside_consumers('restart', sub { command(qw(restart --force), $scope, $primary->{name}) });
 
-# pg_upgrade may follow a stop by hand in maintenance mode.
-$primary->sql(q{SELECT pg_create_logical_replication_slot('last', 'test_decoding')});
-my $frozen = consume($primary, 'last');
+sub freeze_consumer
+{
+	my ($slot) = @_;
 
-kill 'STOP', $frozen;
-$primary->sql(q{INSERT INTO t VALUES ('row')});
+	$primary->sql("SELECT pg_create_logical_replication_slot('$slot', 'test_decoding')");
+	my $pid = consume($primary, $slot);
+
+	kill 'STOP', $pid;
+	$primary->sql(q{INSERT INTO t VALUES ('row')});
+	return $pid;
+}
+
+# A worker that has not read the DCS yet cannot tell stop-cluster from a stop by hand.
+my $frozen = freeze_consumer('new_worker');
 my $offset = $primary->log_size;
 
+$cluster->freeze_etcd;
+kill 'TERM', $primary->worker_pid;
+my $worker = $cluster->wait_for('a new worker', sub { $primary->log_text($offset) =~ /"patroni worker" .* exited/ && $primary->worker_pid });
+
+$primary->wait_for_log(qr/\[$worker\] .*DCS/, $offset);
+kill 'INT', $primary->postmaster_pid;
+$cluster->is_soon(sub { $primary->log_text($offset) =~ /system is shut down/ ? 1 : 0 }, 1, 'a new worker does not make the shutdown wait');
+kill 'CONT', $frozen;
+$cluster->thaw_etcd;
+command('resume', $scope);
+$primary = $cluster->settle;
+command(qw(pause --wait), $scope);
+
+# pg_upgrade may follow a stop by hand in maintenance mode.
+$frozen = freeze_consumer('last');
+$offset = $primary->log_size;
 kill 'INT', $primary->postmaster_pid;
 sleep 7;    # two checks of backend/consumer_stop.c
 unlike($primary->log_text($offset), qr/connection of a logical consumer|system is shut down/, 'a stop by hand waits for a consumer');

@@ -69,6 +69,7 @@ typedef struct Consumer
 } Consumer;
 
 static bool is_switchover;
+static bool has_run_ha_loop;
 static bool has_goal; /* the HA loop was handed to the supervisor for one */
 
 static struct
@@ -239,6 +240,7 @@ walsender_stop_awaits_consumers(Worker *worker)
 void
 walsender_stop_turn(Worker *worker, void *argument)
 {
+	has_run_ha_loop |= baton_is_held(worker->host);
 	if (!baton_is_held(worker->host))
 		catch_up.is_waiting = false;
 	else if (ha_goal(host_node(worker->host)) == HA_GOAL_NONE)
@@ -305,7 +307,9 @@ walsender_stop_consumers(Worker *worker, void *argument)
 		return;
 	if (needs_all_consumed(worker))
 	{
-		atomic_store(consumer_stop_wait_flag(), true);
+		/* a new worker may not know the reason for the stop, so backend/consumer_stop.c decides */
+		if (has_run_ha_loop && host_view(worker->host) != NULL)
+			atomic_store(consumer_stop_wait_flag(), true);
 		return;
 	}
 	disconnected = palloc0(max_wal_senders * sizeof(pid_t));
