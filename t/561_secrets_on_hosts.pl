@@ -39,6 +39,7 @@ sub settle
 sub leader { return $hosts->on(1, 'patroni_ctl list -f tsv') =~ /\.(\d)\tLeader\t/ ? $1 : die "there is no leader\n"; }
 sub passwords { my ($host) = @_; return $hosts->on($host, 'for r in dcs restapi superuser replication; do patroni_ctl show-password $r; done'); }
 sub failed_logins { return join '', map { $hosts->on($_, 'journalctl | grep -E "authentication failed|no password supplied|certificate problem|another .raft.password"; true') } @nodes; }
+sub lease_messages { return join "\n", map { $hosts->on($_, 'journalctl -b | grep -E "heartbeat|lease|leader lock|password" | tail -n 20') } @nodes; }
 
 sub served
 {
@@ -126,7 +127,7 @@ sub proxy
 	settle('with new passwords and certificates');
 	$hosts->on(1, 'patroni_ctl switchover --force --candidate 10.0.0.' . (leader() % 3 + 1));
 	settle('after a switchover');
-	is(stop_client(), '', 'it has seen no error');
+	is(stop_client(), '', 'it has seen no error') or diag(lease_messages());
 	is_deeply([ grep { $is_old{$_} } $secrets->() ], [], 'each password and certificate is new');
 	is(failed_logins(), '', 'no login has failed');
 	$hosts->on(1, "patroni_ctl proxy remove pgbouncer 10.0.0.$client");
@@ -174,7 +175,7 @@ sub removal
 	like($hosts->run_on(3, 'patroni_ctl list'), qr/^0 /, 'the removed node can still read the DCS');
 	start_client('host=10.0.0.' . leader());
 	$hosts->on(1, "$rotate all");
-	is(stop_client(), '', 'it has seen no error');
+	is(stop_client(), '', 'it has seen no error') or diag(lease_messages());
 	settle('after the rotation');
 	unlike($hosts->run_on(1, 'patroni_ctl check'), qr/a removed node/, 'the reminder is gone');
 	like($hosts->run_on(3, 'patroni_ctl list'), qr/^1 .*certificate problem/s, 'the removed node is refused by the DCS');
