@@ -4,6 +4,7 @@
 use strict;
 use warnings;
 
+use List::Util qw(uniq);
 use PatroniCluster;
 use Test::More;
 
@@ -27,9 +28,16 @@ $primary->freeze('all');
 $cluster->wait_for_leader(not => $primary);
 for my $node (@standbys)
 {
-	like(processes_that_left($node), qr/\A\d+ \d+\z/, "two processes of $node->{name} leave it, each once");
-	like(processes_that_left($node), qr/\b$node->{supervisor_pid}\b/, 'one is the supervisor');
+	my @pids = split ' ', processes_that_left($node);
+
+	is(scalar(grep { $_ == $node->{supervisor_pid} } @pids), 1, "the supervisor of $node->{name} leaves it once");
+	is_deeply(\@pids, [ uniq @pids ], 'no process leaves it twice');
 }
+
+# The DCS server still responds here, so a worker that reads the end of the lock before its own timeout stays with it.
+my ($worker) = map { $_->log_text =~ /\[(\d+)\].*ending the leader lock of/ } @standbys or die "no worker has ended the leader lock\n";
+
+like(join(' ', map { processes_that_left($_) } @standbys), qr/\b$worker\b/, 'the worker that ends the leader lock has left it');
 $primary->kill9;
 
 done_testing();
