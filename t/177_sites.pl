@@ -41,7 +41,9 @@ like($three->log_text, qr/copying from "node1"/, 'a copy from the leader at home
 like($four->log_text, qr/copying from "node2"/, 'and one from the standby at home');
 like(($cluster->patroni_ctl('list'))[1], qr/Site +\| Member.*south \| node2/s, 'list shows the sites');
 
-$one->stop;
+# The site decides only among standbys with the same WAL, and a shutdown checkpoint can reach the other site first.
+$cluster->wait_until_replayed;
+$one->kill9;
 is($cluster->wait_for_leader(not => $one)->{name}, 'node3', 'the lead stays in its site, against a higher priority');
 $one->start;
 $cluster->wait_until_streaming;
