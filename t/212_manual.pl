@@ -123,6 +123,13 @@ follow('docs/operations.md', 'Reinitializing a standby', qr/Reinitialize is comp
 follow('docs/operations.md', 'Changing settings', $changed, $restarted, qr/Reload request received/);
 is($_->sql('SHOW max_connections'), 200, "$_->{name} has the new value") for $one, $two;
 
+{
+	my ($loop) = PatroniCluster::slurp('docs/scripting.md') =~ /^    (timeout .*Health: .*)/m or die "no command waits for health\n";
+	local $ENV{PATRONICTL_CONFIG_FILE} = $one->{yaml};
+
+	is((PatroniCluster::run_command([ 'sh', '-c', $loop ], timeout => 330))[0], 0, 'the wait for health ends');
+}
+
 SKIP:
 {
 	skip 'pgBackRest is not installed', 1 unless PatroniCluster::program('pgbackrest');
