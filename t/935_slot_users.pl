@@ -65,6 +65,33 @@ is($standby->sql(q{SELECT is_safe FROM patroni.slot WHERE name = 'feed'}), 't', 
 kill 'CONT', $copier;
 $primary->sql(q{SELECT pg_drop_replication_slot('newer')});
 
+# rotate-password changes the copier's user twice, and the second change can take effect after the command.
+my %safety;
+
+sub watch_copy_until
+{
+	my ($what, $node, $condition) = @_;
+
+	return $cluster->wait_for($what, sub {
+		my $is_over = $node->sql($condition) eq 't';
+
+		$safety{ $standby->sql(q{SELECT is_safe FROM patroni.slot WHERE name = 'feed'}) } = 1;
+		return $is_over;
+	});
+}
+
+my $users = $standby->{config}{postgresql}{authentication};
+
+$users->{rewind} = { %{ $users->{superuser} } };
+$standby->write_config;
+$standby->reload;
+watch_copy_until('the copier has the new user', $primary,
+	q{SELECT count(*) > 0 FROM pg_stat_activity WHERE usename = 'postgres' AND query ^@ 'SELECT s.slot_name, s.database'});
+$primary->sql(q{SELECT pg_create_logical_replication_slot('later', 'test_decoding')});
+watch_copy_until('it has copied another slot', $standby, q{SELECT is_safe FROM patroni.slot WHERE name = 'later'});
+is(join(' ', sort keys %safety), 't', 'a copy stays safe when the copier connects as another user');
+$primary->sql(q{SELECT pg_drop_replication_slot('later')});
+
 create_on_standby($_) for qw(own second dropped);
 like(on_standby(q{SELECT data FROM pg_logical_slot_peek_changes('feed', NULL, NULL)}), qr/^0 .*'first'.*WARNING.*It is a copy/s, 'by default, a copy can be read with a warning');
 $cluster->run_beside('reader', [ qw(pg_recvlogical -d postgres -U postgres --start -S feed -f - -h), $cluster->{sockets}, '-p', $standby->{port} ]);

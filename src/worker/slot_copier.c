@@ -175,7 +175,7 @@ read_wishes(void)
 
 	slot_leader_set(conninfo, password);
 	explicit_bzero(password, sizeof(password));
-	source = name_hash(name_hash(NAME_HASH_START, conninfo), copier.held_by);
+	source = slot_lists_source(conninfo, copier.held_by);
 	/* copies that were not safe are begun anew: the leader may be another one */
 	if (source == copier.source)
 		carry_over(fresh, n);

@@ -614,10 +614,10 @@ tell_copier(Worker *worker, const char *url, const char *held_by, const char *te
 
 	LWLockAcquire(shared->lock, LW_EXCLUSIVE);
 	lists = slot_lists_get();
-	is_same_source = strcmp(wanted.conninfo, shared->slots.conninfo) == 0 &&
-					 strcmp(wanted.held_by, shared->slots.held_by) == 0;
-	if (!is_same_source || strcmp(wanted.password, shared->slots.password) != 0 ||
-		n_wishes != lists.n_wishes ||
+	is_same_source = slot_lists_source(wanted.conninfo, wanted.held_by) ==
+					 slot_lists_source(shared->slots.conninfo, shared->slots.held_by);
+	if (!is_same_source || strcmp(wanted.conninfo, shared->slots.conninfo) != 0 ||
+		strcmp(wanted.password, shared->slots.password) != 0 || n_wishes != lists.n_wishes ||
 		memcmp(wishes, lists.wishes, n_wishes * sizeof(SlotWish)) != 0)
 	{
 		slot_lists_set(wishes, n_wishes, is_same_source);

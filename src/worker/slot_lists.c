@@ -18,6 +18,7 @@
 
 #include "backend/shared.h"
 #include "cluster/name_index.h"
+#include "postgres/postgres_files.h"
 
 #define ANCHOR_NAME "patroni slot lists"
 
@@ -148,4 +149,15 @@ slot_lists_set(const SlotWish *wishes, int n_wishes, bool keep_reports)
 		*lists.n_reports = n_wishes;
 		pfree(reports);
 	}
+}
+
+uint64
+slot_lists_source(const char *conninfo, const char *held_by)
+{
+	char host[CLUSTER_URL_MAX] = "";
+	char port[CLUSTER_URL_MAX] = "";
+
+	(void) conninfo_value(conninfo, "host", host, sizeof(host));
+	(void) conninfo_value(conninfo, "port", port, sizeof(port));
+	return name_hash(name_hash(name_hash(NAME_HASH_START, host), port), held_by);
 }

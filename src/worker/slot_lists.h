@@ -37,4 +37,12 @@ extern SlotLists slot_lists_get(void);
  */
 extern void slot_lists_set(const SlotWish *wishes, int n_wishes, bool keep_reports);
 
+/*
+ * A hash of where copies come from: the leader's address in "conninfo", and
+ * the slot there that holds back vacuum for them.  Reports stay valid while it
+ * is unchanged.  The user is not part of it, because a password rotation
+ * changes that.  Raises no error.
+ */
+extern uint64 slot_lists_source(const char *conninfo, const char *held_by);
+
 #endif /* PATRONI_WORKER_SLOT_LISTS_H */
