@@ -59,7 +59,7 @@ typedef struct CommandOps
 	/* Replace the general answer to a timeout. */
 	void (*time_out)(Command *command, const CommandNode *node, Answer *answer);
 	/*
-	 * This process no longer runs the HA loop, and pending writes get no reply.  *answer
+	 * The worker no longer runs the HA loop, and pending writes get no reply.  *answer
 	 * says so.  Returns whether the command ends with it; without this function it goes on.
 	 */
 	bool (*interrupt)(Command *command, const CommandNode *node, Answer *answer);

@@ -533,7 +533,8 @@ move_fail(const Move *move, DcsOutcome outcome, Answer *answer)
 			   HINT_EVENT);
 	answer->status = move->is_flush && outcome == DCS_LOST_RACE ? 409 : 503;
 	if (!move->is_flush)
-		snprintf(answer->text, sizeof(answer->text), "failed to write failover key into DCS");
+		snprintf(answer->text, sizeof(answer->text), "failed to write failover key into DCS%s",
+				 outcome == DCS_UNKNOWN ? "; status unknown: the write may have succeeded" : "");
 }
 
 /* It is not over after so long. */

@@ -228,14 +228,10 @@ interrupt(Command *command, const CommandNode *node, Answer *answer)
 {
 	const Move *move = command->state;
 
-	if (move->is_patronis && command->step != COMMAND_WRITE)
-		return false;
 	/* it still waits for its candidate, which needs no HA loop here */
 	if (command->step == COMMAND_WAIT && !move->is_written)
 		return false;
-	if (move->is_patronis)
-		move_fail(move, DCS_UNKNOWN, answer);
-	else if (move->is_written && node->is_stepping_down)
+	if (move->is_written && node->is_stepping_down)
 		move_accept(move, answer);
 	return true;
 }

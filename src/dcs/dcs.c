@@ -309,22 +309,27 @@ dcs_submit(Dcs *dcs, const DcsRequest *request, Error *error)
 	return true;
 }
 
-/* Forget all requests: no replies come any more. */
+/* Forget all requests whose ID has none of "kept_bits".  They get no reply. */
 void
-dcs_forget_all(Dcs *dcs)
+dcs_forget_except(Dcs *dcs, uint64_t kept_bits)
 {
-	int			i;
-
-	for (i = 0; dcs->n_pending > 0; i++)
+	for (int i = 0; i < DCS_PENDING_MAX && dcs->n_pending > 0; i++)
 	{
 		DcsPending *pending = &dcs->pending[i];
 
-		if (!pending->is_used)
+		if (!pending->is_used || (pending->request.id & kept_bits) != 0)
 			continue;
 		if (pending->is_submitted && !pending->is_complete)
 			link_abandon(dcs, pending, NULL);
 		pending_free(dcs, pending);
 	}
+}
+
+/* Forget all requests: no replies come any more. */
+void
+dcs_forget_all(Dcs *dcs)
+{
+	dcs_forget_except(dcs, 0);
 }
 
 /* For the link: a request ended.  The front delivers the reply later. */

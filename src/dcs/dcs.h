@@ -197,6 +197,7 @@ extern void dcs_process(Dcs *dcs, int64_t now_ms);
 extern bool dcs_submit(Dcs *dcs, const DcsRequest *request, Error *error) MUST_CHECK;
 /* Forget a request's reply; the request itself may still take effect. */
 extern void dcs_forget_all(Dcs *dcs);
+extern void dcs_forget_except(Dcs *dcs, uint64_t kept_bits);
 extern const ClusterView *dcs_view(const Dcs *dcs);				/* NULL before the first load */
 /* The keys that the view was made of, borrowed; index from 0, false past the end. */
 extern bool dcs_key(const Dcs *dcs, int index, ClusterKey *key);

@@ -117,7 +117,7 @@ start_step(Host *host, Command *command, CommandStep step, Error *error)
 		return host_command(host, &command->request);
 	if (step != COMMAND_WRITE && (step != COMMAND_ADMIT || command->write.compared == NULL))
 		return true;
-	command->write.id = HOST_REQUEST_BIT | host->next_request_id++;
+	command->write.id = HOST_REQUEST_BIT | HOST_COMMAND_BIT | host->next_request_id++;
 	if (host->dcs != NULL && dcs_submit(host->dcs, &command->write, error))
 		return true;
 	host_log(host, 2, "could not send a request to the DCS", error->message);
@@ -363,7 +363,11 @@ host_commands_due_ms(const Host *host)
 	return due_ms;
 }
 
-/* This process stops running the HA loop: neither the state machine nor the DCS will reply. */
+/*
+ * This process stops running the HA loop, so the state machine will not reply.  The supervisor
+ * continues all other commands, and keeps their DCS requests.  The worker has dropped its requests,
+ * and answers now because its server may be about to stop.
+ */
 void
 host_commands_interrupt(Host *host, const char *reason)
 {
@@ -376,6 +380,8 @@ host_commands_interrupt(Host *host, const char *reason)
 		Answer answer;
 
 		id = command->id;
+		if (host->home == HA_HOME_SUPERVISOR && command->step != COMMAND_ASK)
+			continue;
 		answer_set(&answer, ANSWER_NOT_READY, reason,
 				   "The command may still be executed; check the state of the cluster.", NULL);
 		if (command->step == COMMAND_ADMIT && command->write.id != 0)
@@ -383,11 +389,7 @@ host_commands_interrupt(Host *host, const char *reason)
 		else if (command->step == COMMAND_ASK)
 			host_command_answered(host, id, &answer);
 		else if (command->step == COMMAND_READY)
-		{
-			/* the server of the session may be about to stop */
-			if (host->home == HA_HOME_WORKER)
-				finish(host, command, &command->held->answer);
-		}
+			finish(host, command, &command->held->answer);
 		else if (command->step != COMMAND_ADMIT && command->ops->interrupt != NULL &&
 				 command->ops->interrupt(command, &node, &answer))
 			finish(host, command, &answer);

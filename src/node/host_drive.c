@@ -27,7 +27,7 @@ stop_driving(Host *host, const char *reason)
 	host->is_driving = false;
 	host->wake_at_ms = INT64_MAX;
 	if (host->dcs != NULL)
-		dcs_forget_all(host->dcs);
+		dcs_forget_except(host->dcs, host->home == HA_HOME_SUPERVISOR ? HOST_COMMAND_BIT : 0);
 	host->ask_id = 0;
 	host_witness_stop_driving(host);
 	peers_forget_all(host->peers);

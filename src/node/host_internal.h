@@ -23,6 +23,9 @@
 /* Our own requests to the store have this bit, the engine's do not. */
 #define HOST_REQUEST_BIT (UINT64_C(1) << 63)
 
+/* Those of commands also have this one. */
+#define HOST_COMMAND_BIT (UINT64_C(1) << 62)
+
 /* What waits for the engine.  Its pointers are set when its turn comes: host_take_input(). */
 typedef struct HostInput
 {

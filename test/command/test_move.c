@@ -329,6 +329,13 @@ test_failure(void **state)
 	assert_string_equal(
 		scene->answer.text,
 		"Failover status unknown after 20 seconds; operation may still be in progress");
+
+	/* patroni_ctl reports a failure unless it finds "status unknown" */
+	move_fail(&scene->move, DCS_NOT_SENT, &scene->answer);
+	assert_string_equal(scene->answer.text, "failed to write failover key into DCS");
+	move_fail(&scene->move, DCS_UNKNOWN, &scene->answer);
+	assert_int_equal(scene->answer.status, 503);
+	assert_non_null(strstr(scene->answer.text, "status unknown"));
 }
 
 /* The same questions in SQL: "leader" is who leads, if nobody is named. */

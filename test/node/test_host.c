@@ -217,7 +217,7 @@ store_put(const char *scope, const char *key, const char *value)
 static char current_scope[32];
 
 static int
-setup(void **state)
+setup_in(void **state, HaHome home)
 {
 	Node *node = calloc(1, sizeof(Node));
 	HostOps ops = { .context = node,
@@ -231,7 +231,7 @@ setup(void **state)
 		return 0;
 	snprintf(current_scope, sizeof(current_scope), "scope%d", next_scope++);
 	atomic_store(&node->page.lease, UINT64_C(5) << LEASE_DEADLINE_BITS);
-	assert_true(host_open(&node->host, HA_HOME_SUPERVISOR, &node->page, &ops, &error));
+	assert_true(host_open(&node->host, home, &node->page, &ops, &error));
 	assert_null(host_settings(node->host));
 	assert_false(host_drive(node->host, 5, NULL, &error));
 	config_problems_init(&problems);
@@ -241,6 +241,18 @@ setup(void **state)
 	run_until(node, host_view(node->host) != NULL && host_view(node->host)->is_loaded);
 	*state = node;
 	return 0;
+}
+
+static int
+setup(void **state)
+{
+	return setup_in(state, HA_HOME_SUPERVISOR);
+}
+
+static int
+setup_worker(void **state)
+{
+	return setup_in(state, HA_HOME_WORKER);
 }
 
 static int
@@ -538,12 +550,12 @@ expect_rest(Node *node, Move *move, uint64_t status, const char *text)
 	assert_true(host_submit(node->host, &command) != 0);
 	if (is_long)
 	{
-		run_until(node, host_view(node->host)->failover.exists);
-		/* the watch can report the write before its reply arrives */
-		run_until(node, node->host->commands->step == COMMAND_WAIT);
-		/* who drives does not matter */
+		/* the HA loop moves to the worker before the DCS has replied */
+		host_commands_process(node->host, clock_now_ms());
+		assert_int_equal(node->host->commands->step, COMMAND_WRITE);
 		free(host_rest(node->host));
 		assert_int_equal(node->n_answers, 0);
+		run_until(node, host_view(node->host)->failover.exists);
 		store_put(current_scope, "leader", "node3");
 	}
 	answer = answer_of(node);
@@ -764,6 +776,32 @@ test_pause(void **state)
 	assert_null(strstr(answer->text, "pause"));
 }
 
+/* The supervisor completes its writes after the HA loop has moved to the worker. */
+static void
+test_writes_continue(void **state)
+{
+	Node *node = *state;
+	Error error;
+
+	need_etcd();
+	put_config(node, "{\"ttl\":20,\"loop_wait\":5,\"retry_timeout\":5}");
+	assert_true(host_drive(node->host, 5, NULL, &error));
+	assert_true(put_key(node, 1, (HostPutKey){ .key = "other", .text = "{}", .rule = "test" }));
+	assert_true(rest_config(node, 2, "{\"loop_wait\":6}", true));
+	host_commands_process(node->host, clock_now_ms());
+	assert_int_equal(node->host->commands->next->step, COMMAND_WRITE);
+	free(host_rest(node->host));
+	run_until(node, node->n_answers == 2);
+	assert_true(node->answers[0].ok && node->answers[1].ok);
+	run_until(node, node->loop_wait_ms == 6000);
+
+	/* a request to the state machine cannot continue */
+	assert_true(host_drive(node->host, 5, NULL, &error));
+	assert_true(submit(node, 3, "reload", json_pack("{}")));
+	free(host_rest(node->host));
+	assert_string_equal(node->answers[2].sqlstate, "57P03");
+}
+
 /* One list holds all kinds, with a limit for each kind of recipient. */
 static void
 test_command_list(void **state)
@@ -826,7 +864,7 @@ test_baton(void **state)
 	/* Hand over: what was asked for is answered, the session stays. */
 	memset(&command, 0, sizeof(command));
 	command.id = 77;
-	command.kind = HA_COMMAND_SWITCHOVER;
+	command.kind = HA_COMMAND_RELOAD;
 	assert_true(submit_request(node, &command));
 	saved = host_rest(node->host);
 	assert_non_null(saved);
@@ -852,6 +890,7 @@ test_baton(void **state)
 
 	/* Commands are refused then, not swallowed. */
 	command.id = 78;
+	command.kind = HA_COMMAND_SWITCHOVER;
 	assert_true(submit_request(node, &command));
 	run_until(node, node->n_answers == 2);
 	assert_int_equal(node->answers[1].id, 78);
@@ -985,14 +1024,15 @@ main(void)
 		cmocka_unit_test_setup_teardown(test_edit_config, setup, teardown),
 		cmocka_unit_test_setup_teardown(test_lost_race, setup, teardown),
 		cmocka_unit_test_setup_teardown(test_put_config, setup, teardown),
-		cmocka_unit_test_setup_teardown(test_put_key, setup, teardown),
+		cmocka_unit_test_setup_teardown(test_put_key, setup_worker, teardown),
 		cmocka_unit_test_setup_teardown(test_moves, setup, teardown),
 		cmocka_unit_test_setup_teardown(test_moves_of_rest, setup, teardown),
 		cmocka_unit_test_setup_teardown(test_ask_store, setup, teardown),
 		cmocka_unit_test_setup_teardown(test_witness, setup, teardown),
 		cmocka_unit_test_setup_teardown(test_site_role, setup, teardown),
 		cmocka_unit_test_setup_teardown(test_pause, setup, teardown),
-		cmocka_unit_test_setup_teardown(test_command_list, setup, teardown),
+		cmocka_unit_test_setup_teardown(test_writes_continue, setup, teardown),
+		cmocka_unit_test_setup_teardown(test_command_list, setup_worker, teardown),
 		cmocka_unit_test_setup_teardown(test_baton, setup, teardown),
 		cmocka_unit_test_setup_teardown(test_snapshot, setup, teardown),
 		cmocka_unit_test_setup_teardown(test_identity_is_fixed, setup, teardown),
