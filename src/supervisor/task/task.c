@@ -213,6 +213,9 @@ finish(TaskRunner *runner, HaTaskOutcome outcome, const char *format,...)
 	va_start(args, format);
 	vsnprintf(runner->message, sizeof(runner->message), format, args);
 	va_end(args);
+	/* a task that stops between two steps has no error to report */
+	if (runner->outcome == HA_TASK_CANCELLED && runner->message[0] == '\0')
+		snprintf(runner->message, sizeof(runner->message), "canceled");
 	forget_child(runner);
 	forget_request(runner);
 	enter(runner, PHASE_DONE, 0);
