@@ -49,8 +49,6 @@ sub wait_until_confirmed
 # --- polling ---
 
 insert();
-# Where a standby has WAL up to the end of a page, the last page is held back.
-$leader->sql(q{SELECT pg_logical_emit_message(true, 'fill', repeat('x', 20000))});
 wait_until_confirmed();
 $cluster->soon('what the standby has is given', sub { changes('pg_logical_slot_peek_changes') eq '1' });
 
@@ -76,6 +74,48 @@ wait_until_confirmed();
 my $end = $leader->sql('SELECT pg_current_wal_lsn()');
 is($leader->sql("SELECT end_lsn >= '$end' FROM pg_replication_slot_advance('polled', '$end')"),
 	't', 'then the slot can be moved, too');
+
+# --- a standby whose WAL ends at a page boundary ---
+
+# Each transaction corrects its length by the distance at which the previous one has missed the boundary.
+$leader->sql(<<'END');
+DO $$
+DECLARE
+	overhead int := 0;
+	missed int;
+BEGIN
+	LOOP
+		INSERT INTO t VALUES (0);
+		PERFORM pg_logical_emit_message(true, 'fill', repeat('x', 24576 - ((pg_current_wal_insert_lsn() - '0/0') % 8192)::int - overhead));
+		COMMIT;
+		missed := (pg_current_wal_flush_lsn() - '0/0') % 8192;
+		EXIT WHEN missed = 0;
+		overhead := (overhead + missed) % 8192;
+	END LOOP;
+END $$
+END
+wait_until_confirmed();
+is(changes('pg_logical_slot_get_changes'), $leader->sql(q{SELECT string_agg(id::text, ' ') FROM t WHERE id = 0}),
+	'a commit that ends at a page boundary is returned');
+
+# Without a commit, the WAL writer flushes only the full pages of this record.
+my $message_end = $leader->sql(q{SELECT pg_logical_emit_message(false, 'long', repeat('x', 100000))});
+my $sender = "FROM pg_stat_replication WHERE application_name = '$standby->{name}'";
+my $has_message = q{SELECT count(*) > 0 FROM pg_logical_slot_peek_changes('polled', NULL, NULL) WHERE data ~ 'prefix: long'};
+
+$leader->wait_for_sql("SELECT flush_lsn + 8192 > '$message_end' $sender");
+$leader->freeze_senders;
+insert();
+is($leader->sql($has_message), $leader->sql("SELECT flush_lsn >= '$message_end' $sender"), 'a long record is returned only if the standby has all of it');
+$leader->thaw;
+wait_until_confirmed();
+is($leader->sql($has_message), 't', 'it follows when the standby has the rest');
+
+changes('pg_logical_slot_get_changes');
+insert();
+$leader->sql('SELECT pg_switch_wal()');
+wait_until_confirmed();
+is(changes('pg_logical_slot_get_changes'), $next, 'a commit before a segment switch is returned');
 
 # --- a primary that shall end, with a standby that does not answer ---
 

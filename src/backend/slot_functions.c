@@ -48,6 +48,7 @@
 
 #include "backend/consumer_hold.h"
 #include "backend/next_primary.h"
+#include "backend/record_boundary.h"
 #include "backend/slot_gate.h"
 #include "backend/slot_use.h"
 
@@ -102,17 +103,15 @@ confirmed_lsn(const char *name)
 
 /*
  * Up to where changes may be given.  The server goes on to the end of the
- * record that reaches the limit, so it must be the end of one.  What a standby
- * has ends with a record, or with a page in the middle of one (XLogWrite(),
- * XLogSendPhysical()); then we leave out the last page.
+ * record that reaches the limit, so it must be the end of one.
  */
 static XLogRecPtr
 limit_of(XLogRecPtr has, XLogRecPtr confirmed)
 {
-	if (has % XLOG_BLCKSZ == 0 && has > XLOG_BLCKSZ)
-		has -= XLOG_BLCKSZ;
-	/* there is nothing before that; and 0 would mean no limit */
-	return Max(Max(has, confirmed), 1);
+	/* the server rejects the call for such a slot; 0 would mean no limit */
+	if (confirmed == InvalidXLogRecPtr)
+		return 1;
+	return record_boundary_before(has, confirmed);
 }
 
 /* In the place of the functions that return changes. */
