@@ -48,6 +48,13 @@ my $segment = $primary->sql('SELECT pg_walfile_name(pg_switch_wal())');
 $cluster->wait_for('the table is archived', sub { $primary->sql_or_error("SELECT last_archived_wal >= '$segment' FROM pg_stat_archiver") eq 't' }, every_ms => 300);
 
 my %files = map { s{.*/}{}r => PatroniCluster::slurp($_) } grep { -e } glob "$first->{directory}/main{.yml,.backup,.ca.*,-node.pem}";
+
+# The bootstrap of the new hosts lasts until the restore has begun.
+my $script = "$cluster->{base}/post_bootstrap";
+PatroniCluster::spew($script, "#!/bin/sh\ntouch '$script.began'\nuntil [ -e '$script.may_end' ]; do sleep 0.1; done\n");
+chmod 0755, $script;
+$files{'main.yml'} =~ s/^bootstrap:.*\n\K/  post_bootstrap: $script\n/m or die "main.yml has no section bootstrap\n";
+
 $_->kill9 for @nodes;
 for my $node (@nodes)
 {
@@ -57,9 +64,12 @@ for my $node (@nodes)
 	like(follow($node, 'setup'), qr/^0 /, "the new $node->{name} is set up");
 	$node->start;
 }
-$cluster->wait_for('all members run', sub { 3 == (() = $first->ctl('list') =~ /^\| \d.*(?:running|streaming)/mg) }, every_ms => 1000);
+$cluster->wait_for('all members are listed', sub { -e "$script.began" && 3 == (() = $first->ctl('list') =~ /^\| \d/mg) }, every_ms => 1000);
+like(follow($second, qw(restore --force --timeout 1)), qr/^1 .*the cluster is not initialized/s, 'the wait for the bootstrap ends with --timeout');
 
-like(follow($second, 'restore', '--force'), qr/^0 .*ALL current data.*Success: the cluster is restored$/ms, 'the cluster is restored');
+my $release = qq{set -o pipefail; "\$@" | while read -r line; do echo "\$line"; [[ \$line != Waiting* ]] || touch '$script.may_end'; done};
+like($cluster->run_on($second, 'bash', '-c', $release, 'bash', $ENV{PATRONI_CTL}, '-c', $second->{yaml}, qw(restore --latest --force)),
+	qr/^0 Waiting until the new cluster is initialized.*ALL current data.*Success: the cluster is restored$/ms, 'the cluster is restored after its bootstrap');
 $first->wait_until_healthy(3);
 is($_->sql("SELECT *, current_setting('lock_timeout') FROM survivor"), '42|77s', "$_->{name} has the data and the parameter") for @nodes;
 like($first->ctl('show-config'), qr/^ttl: 31/m, 'the configuration of the backup takes precedence over bootstrap.dcs');

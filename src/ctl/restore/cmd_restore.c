@@ -348,6 +348,30 @@ plan_first_config(RestorePart *part)
 	return group->config != NULL || ctl_refuse("out of memory");
 }
 
+/* The key "initialize" is empty during a bootstrap.  The leader then writes it and "config". */
+static bool
+is_bootstrapping(const CtlGroup *group)
+{
+	return group->view.has_initialize && (group->view.system_identifier[0] == '\0' ||
+										  (group->view.has_leader && group->config == NULL));
+}
+
+/* New hosts are listed as members before their empty cluster is complete.  Wait up to --timeout. */
+static void
+await_bootstrap(RestorePart *part)
+{
+	CtlCluster *cluster = part->cluster;
+	int64_t until_ms = clock_now_ms() + (int64_t) number_of(part->plan, "timeout") * 1000;
+
+	if (cluster->groups[0].config != NULL || !is_bootstrapping(&cluster->groups[0]) ||
+		witness_is_configured(&part->ctl))
+		return;
+	puts("Waiting until the new cluster is initialized.");
+	while (is_bootstrapping(&cluster->groups[0]))
+		if (!cluster_await(&part->ctl, cluster, until_ms))
+			return;
+}
+
 /* Write that configuration, if the DCS had none.  Prints its errors. */
 static bool
 write_first_config(const RestorePart *part)
@@ -419,6 +443,7 @@ make_plan(RestorePart *parts, int index)
 
 	if ((part->cluster = cluster_load(&part->ctl, ctl->scope)) == NULL)
 		return false;
+	await_bootstrap(part);
 	group = &part->cluster->groups[0];
 	if (group->config == NULL && !plan_first_config(part))
 		return false;
