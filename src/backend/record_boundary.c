@@ -16,6 +16,7 @@
 #include "access/xlog_internal.h"
 #include "access/xlogreader.h"
 #include "access/xlogutils.h"
+#include "miscadmin.h"
 
 /* The last record boundary in the page at "start", or invalid if it has none. */
 static XLogRecPtr
@@ -61,7 +62,8 @@ record_boundary_before(XLogRecPtr position, XLogRecPtr oldest)
 		XL_ROUTINE(.segment_open = wal_segment_open, .segment_close = wal_segment_close), NULL);
 	if (reader == NULL)
 		ereport(ERROR, (errcode(ERRCODE_OUT_OF_MEMORY), errmsg("out of memory")));
-	while (boundary == InvalidXLogRecPtr && position > oldest)
+	while (boundary == InvalidXLogRecPtr && position > oldest && !QueryCancelPending &&
+		   !ProcDiePending)
 	{
 		position -= XLOG_BLCKSZ;
 		if (read_local_xlog_page(reader, position, XLOG_BLCKSZ, position, reader->readBuf) < 0)
@@ -69,5 +71,6 @@ record_boundary_before(XLogRecPtr position, XLogRecPtr oldest)
 		boundary = last_boundary(reader->readBuf, position);
 	}
 	XLogReaderFree(reader);
+	CHECK_FOR_INTERRUPTS(); /* not earlier, because an ERROR would leave the segment open */
 	return Max(boundary, oldest);
 }
