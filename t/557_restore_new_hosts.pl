@@ -64,8 +64,9 @@ for my $node (@nodes)
 	like(follow($node, 'setup'), qr/^0 /, "the new $node->{name} is set up");
 	$node->start;
 }
-$cluster->wait_for('all members are listed', sub { -e "$script.began" && 3 == (() = $first->ctl('list') =~ /^\| \d/mg) }, every_ms => 1000);
-like(follow($second, qw(restore --force --timeout 1)), qr/^1 .*the cluster is not initialized/s, 'the wait for the bootstrap ends with --timeout');
+$cluster->wait_for('all members are listed', sub { 3 == (() = $first->ctl('list') =~ /^\| \d/mg) }, every_ms => 200);
+like(follow($second, qw(restore --force --timeout 1)), qr/^1 Waiting .*the cluster is not initialized/s, 'restore waits for the bootstrap, up to --timeout');
+$cluster->wait_for('the script runs', sub { -e "$script.began" });
 
 my $release = qq{set -o pipefail; "\$@" | while read -r line; do echo "\$line"; [[ \$line != Waiting* ]] || touch '$script.may_end'; done};
 like($cluster->run_on($second, 'bash', '-c', $release, 'bash', $ENV{PATRONI_CTL}, '-c', $second->{yaml}, qw(restore --latest --force)),

@@ -38,6 +38,9 @@
 #define TIMEOUT_MAX_S	86400
 #define POINT_BYTES_MAX 63 /* MAXFNAMELEN - 1 in xlog_internal.h */
 
+/* Before a bootstrap, the built-in DCS adds its members, and backup_inherit.c may wait for 20 s. */
+#define BOOTSTRAP_GAP_MS 60000
+
 /* --- the options --- */
 
 static const char *
@@ -339,8 +342,6 @@ plan_first_config(RestorePart *part)
 	CtlGroup *group = &part->cluster->groups[0];
 	int major;
 
-	if (!load_settings(&part->ctl, NULL, &part->settings))
-		return false;
 	if (part->settings.may_bootstrap || group->view.has_initialize || group->view.has_leader ||
 		data_directory_version(part->settings.data_dir, &major, NULL))
 		return refuse_uninitialized(&part->ctl);
@@ -348,28 +349,35 @@ plan_first_config(RestorePart *part)
 	return group->config != NULL || ctl_refuse("out of memory");
 }
 
-/* The key "initialize" is empty during a bootstrap.  The leader then writes it and "config". */
+/* The key "initialize" is empty during a bootstrap. */
 static bool
 is_bootstrapping(const CtlGroup *group)
 {
-	return group->view.has_initialize && (group->view.system_identifier[0] == '\0' ||
-										  (group->view.has_leader && group->config == NULL));
+	return group->view.has_initialize && group->view.system_identifier[0] == '\0';
 }
 
-/* New hosts are listed as members before their empty cluster is complete.  Wait up to --timeout. */
+/*
+ * New hosts are listed as members before their empty cluster exists.  Wait for it up to --timeout,
+ * but only BOOTSTRAP_GAP_MS while no member is creating it.
+ */
 static void
 await_bootstrap(RestorePart *part)
 {
 	CtlCluster *cluster = part->cluster;
 	int64_t until_ms = clock_now_ms() + (int64_t) number_of(part->plan, "timeout") * 1000;
+	int64_t gap_end_ms = clock_now_ms() + BOOTSTRAP_GAP_MS;
 
-	if (cluster->groups[0].config != NULL || !is_bootstrapping(&cluster->groups[0]) ||
+	if (!part->settings.may_bootstrap || cluster->groups[0].n_members == 0 ||
 		witness_is_configured(&part->ctl))
 		return;
 	puts("Waiting until the new cluster is initialized.");
-	while (is_bootstrapping(&cluster->groups[0]))
-		if (!cluster_await(&part->ctl, cluster, until_ms))
+	while (cluster->groups[0].config == NULL || is_bootstrapping(&cluster->groups[0]))
+	{
+		if (is_bootstrapping(&cluster->groups[0]))
+			gap_end_ms = clock_now_ms() + BOOTSTRAP_GAP_MS;
+		if (!cluster_await(&part->ctl, cluster, gap_end_ms < until_ms ? gap_end_ms : until_ms))
 			return;
+	}
 }
 
 /* Write that configuration, if the DCS had none.  Prints its errors. */
@@ -443,7 +451,12 @@ make_plan(RestorePart *parts, int index)
 
 	if ((part->cluster = cluster_load(&part->ctl, ctl->scope)) == NULL)
 		return false;
-	await_bootstrap(part);
+	if (part->cluster->groups[0].config == NULL)
+	{
+		if (!load_settings(ctl, NULL, settings))
+			return false;
+		await_bootstrap(part);
+	}
 	group = &part->cluster->groups[0];
 	if (group->config == NULL && !plan_first_config(part))
 		return false;
