@@ -93,6 +93,7 @@ $new->{cluster}->clean_up;
 $own->use_repos(2);
 $own->{node}->start;
 $own->{cluster}->wait_for_leader;
+$own->{node}->sql('CHECKPOINT');    # pgBackRest needs the new timeline in pg_control (db.c, dbBackupStart())
 $own->backup(2, qw(--type=full --repo2-retention-full=1));
 $own->commit(6);
 $own->use_repos(1, 2);
