@@ -10,7 +10,7 @@ my ($major) = qx(pg_config --version) =~ /(\d+)/;
 
 plan skip_all => 'a standby cannot decode before PostgreSQL 16' if $major < 16;
 
-my $cluster = PatroniCluster->new('users', commands => { timeout => 300, input => "n\n" }, members => 2, parameters => { wal_level => 'logical', hot_standby_feedback => 'on' },
+my $cluster = PatroniCluster->new('users', commands => { timeout => 300, input => "n\n" }, members => 2, parameters => { wal_level => 'logical', hot_standby_feedback => 'on', autovacuum => 'off' },
 	dcs => { LONG_LEASE, keep_logical_slots => JSON::PP::true }, config => sub { $_[1]{restapi}{allowlist} = ['127.0.0.0/8'] });
 
 $cluster->start;
@@ -144,6 +144,7 @@ sub start_consumer
 	return $cluster->run_beside($slot, [ $^X, 'test/tools/change_consumer.pl', "$cluster->{sockets}/.s.PGSQL.$primary->{port}", $slot, @position ]);
 }
 
+# Autovacuum is off, because its WAL would pass the first position.
 for my $bytes (4000, 1_000_000)
 {
 	my $slot = "ahead_$bytes";
