@@ -368,6 +368,18 @@ awaits_standbys(const BackupFacts *facts)
 		   is_timeline_restorable(facts);
 }
 
+/*
+ * pgBackRest reads pg_control before it starts a backup, and fails if that still has the timeline
+ * from before a promotion (dbBackupStart() in its db.c).
+ */
+static bool
+awaits_checkpoint(const BackupFacts *facts)
+{
+	const Member *leader = backup_leader(facts);
+
+	return leader != NULL && leader->has_checkpoint_pending;
+}
+
 /* The type of backup that the leader should take now, "full" or "incr"; NULL if none is due. */
 const char *
 backup_due(const BackupFacts *facts)
@@ -378,7 +390,8 @@ backup_due(const BackupFacts *facts)
 
 	if (text_of(facts->section, "repository")[0] == '\0' || facts->is_standby_cluster ||
 		facts->view->system_identifier[0] == '\0' || awaits_retry(facts) ||
-		backup_role(facts) != BACKUP_ROLE_OWNER || awaits_standbys(facts))
+		backup_role(facts) != BACKUP_ROLE_OWNER || awaits_standbys(facts) ||
+		awaits_checkpoint(facts))
 		return NULL;
 	if (newest == NULL || number_of(facts->state, "full_requested") > served ||
 		needs_replacement(facts) ||

@@ -113,6 +113,18 @@ a_gap_causes_one_backup(void **state)
 	assert_string_equal(at(11 * HOUR), "none");
 }
 
+static void
+a_backup_waits_for_the_checkpoint_after_a_promotion(void **state)
+{
+	(void) state;
+	json_object_set_new(key, "requested", json_integer(1));
+	leader.has_checkpoint_pending = true;
+	assert_string_equal(at(11 * HOUR), "none");
+	assert_string_equal(at(7 * DAY), "none backup_overdue");
+	leader.has_checkpoint_pending = false;
+	assert_string_equal(at(11 * HOUR), "incr");
+}
+
 /* Add a survey of the archive, whose findings are stolen. */
 static void
 set_survey(json_t *findings)
@@ -403,6 +415,7 @@ main(void)
 		cmocka_unit_test_setup(one_backup_in_each_period, set_up),
 		cmocka_unit_test_setup(a_new_system_or_repository_has_no_backup, set_up),
 		cmocka_unit_test_setup(a_gap_causes_one_backup, set_up),
+		cmocka_unit_test_setup(a_backup_waits_for_the_checkpoint_after_a_promotion, set_up),
 		cmocka_unit_test_setup(a_failure_delays_only_the_same_attempt, set_up),
 		cmocka_unit_test_setup(repeated_gaps_do_not_cause_continuous_backups, set_up),
 		cmocka_unit_test_setup(a_foreign_backup_is_no_base, set_up),
