@@ -371,6 +371,11 @@ judge_fault(Check *check, LeaseFault fault, Severity severity)
 		if (is_unfit || !was_unfit)
 			atomic_store(replaced_ms, is_unfit ? facts->now_ms : 0);
 	}
+	else if (check->is_primary && facts->view == NULL)
+	{
+		/* a new worker has not read the DCS yet, which does not mean that there is an election */
+		is_unfit |= was_unfit && severity == FAULT_SERIOUS && atomic_load(is_inherited) == 0;
+	}
 	else if (!has_leader)
 		is_unfit |= was_unfit;
 	else if (!is_leader &&

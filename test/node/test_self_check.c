@@ -314,6 +314,45 @@ successor_is_replaced_for_no_sign_of_the_same_lack_of_space(void **state)
 }
 
 static void
+restarted_successor_is_not_replaced_before_it_has_read_the_dcs(void **state)
+{
+	char replaced[] = "{\"replaced_for_space\":\"x\"}";
+
+	(void) state;
+	members[1].concerns_json = replaced;
+	fail_disk_probe(ENOSPC);
+	strcpy(postgres.hang, "no probe file can be written");
+	self_check(&facts, &postgres);
+	assert_true(postgres.is_full_like_predecessor);
+
+	/* a new worker, with the volume still full and then with space */
+	memset(&watch, 0, sizeof(watch));
+	facts.view = NULL;
+	health.is_full = LEASE_FULL_WAL;
+	health.space.wants_failover = 1;
+	assert_false(check_after(100));
+	health.is_full = 0;
+	assert_false(check_after(100));
+}
+
+static void
+new_worker_continues_a_failover_only_while_the_fault_lasts(void **state)
+{
+	(void) state;
+	health.is_full = LEASE_FULL_WAL;
+	health.space.wants_failover = 1;
+	assert_true(check_after(100));
+	facts.view = NULL;
+	assert_true(check_after(100));
+	health.is_full = 0;
+	assert_false(check_after(100));
+
+	/* once demoted, it lets the others go first */
+	postgres.is_in_recovery = true;
+	assert_true(check_after(100));
+}
+
+static void
 idle_slot_is_reported_long_before_it_does_harm(void **state)
 {
 	LeaseIdleSlot *slot = &health.space.idle_slot;
@@ -381,6 +420,9 @@ main(void)
 							   set_up),
 		cmocka_unit_test_setup(crash_for_lack_of_space_counts_as_the_one_failover, set_up),
 		cmocka_unit_test_setup(successor_is_replaced_for_no_sign_of_the_same_lack_of_space, set_up),
+		cmocka_unit_test_setup(restarted_successor_is_not_replaced_before_it_has_read_the_dcs,
+							   set_up),
+		cmocka_unit_test_setup(new_worker_continues_a_failover_only_while_the_fault_lasts, set_up),
 		cmocka_unit_test_setup(idle_slot_is_reported_long_before_it_does_harm, set_up),
 		cmocka_unit_test_setup(lasting_trouble_quotes_the_error_without_passwords, set_up),
 	};
