@@ -369,11 +369,11 @@ awaits_standbys(const BackupFacts *facts)
 }
 
 /*
- * pgBackRest reads pg_control before it starts a backup, and fails if that still has the timeline
- * from before a promotion (dbBackupStart() in its db.c).
+ * Must a backup wait for the leader's first checkpoint after its promotion?  pgBackRest reads
+ * pg_control first, and fails if that has the previous timeline (dbBackupStart() in its db.c).
  */
-static bool
-awaits_checkpoint(const BackupFacts *facts)
+bool
+backup_awaits_checkpoint(const BackupFacts *facts)
 {
 	const Member *leader = backup_leader(facts);
 
@@ -391,7 +391,7 @@ backup_due(const BackupFacts *facts)
 	if (text_of(facts->section, "repository")[0] == '\0' || facts->is_standby_cluster ||
 		facts->view->system_identifier[0] == '\0' || awaits_retry(facts) ||
 		backup_role(facts) != BACKUP_ROLE_OWNER || awaits_standbys(facts) ||
-		awaits_checkpoint(facts))
+		backup_awaits_checkpoint(facts))
 		return NULL;
 	if (newest == NULL || number_of(facts->state, "full_requested") > served ||
 		needs_replacement(facts) ||

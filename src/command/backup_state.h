@@ -103,6 +103,7 @@ extern json_t *backup_archive(const BackupFacts *facts);
 extern int64_t backup_renewal_ms(const BackupFacts *facts);
 extern bool backup_check_is_due(const BackupFacts *facts, const char *member, int64_t idle_ms);
 extern Lsn backup_archive_gap(const BackupFacts *facts);
+extern bool backup_awaits_checkpoint(const BackupFacts *facts);
 extern const char *backup_due(const BackupFacts *facts);
 extern bool backup_trial_awaits(const json_t *state, const char *member);
 extern bool backup_standby_is_ready(const BackupFacts *facts, const Member *member);
