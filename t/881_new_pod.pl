@@ -5,6 +5,7 @@ use strict;
 use warnings;
 
 use Backups qw(archive_segment reasons_of small_wal);
+use Digest::SHA qw(sha256_hex);
 use PatroniCluster;
 use Test::More;
 
@@ -70,7 +71,11 @@ unlike($node->log_text, qr/still uses the backup repository/, 'the owner archive
 # As on Kubernetes, no random key protects the passphrase.
 $node->stop;
 $node->{config}{postgresql}{authentication}{replication}{password} = 'from another Secret';
-$cluster->delete_key($_) for qw(secrets);
+for my $key ('secrets', 'secrets_held.' . substr(sha256_hex($node->{name}), 0, 16))
+{
+	$cluster->key($key) or die "the DCS lacks $key\n";
+	$cluster->delete_key($key);
+}
 unlink glob "$node->{directory}/patroni{-node.*,.sec*}";
 start_at_new_address();
 $cluster->is_soon(sub { scalar($node->ctl('list') =~ /could not decrypt backup\.cipher_pass/) }, 1, 'the verdict names a passphrase that cannot be decrypted');
