@@ -27,7 +27,7 @@ sub password_file { my ($path) = @_; return edit("/superuser:/,/password/s,passw
 $hosts->boot(1);
 like(run('patroni_ctl setup --secure --scope demo --clients 10.0.0.0/24 --force --members 10.0.0.1 --data-dir /srv/new/data'),
 	qr{^0 .*Gave directory /srv/new/data}s, 'setup creates a data directory');
-$hosts->wait_for('the cluster runs', sub { run('sleep 1; patroni_ctl list') =~ /Leader +\| running/ });
+$hosts->wait_for('the cluster runs', sub { run('sleep 1; patroni_ctl show-config; patroni_ctl list') =~ /ttl:.*Leader +\| running/s });
 $hosts->on(1, "umask 077; cp $etc/main.yml /root/original.yml; mkdir -p /etc/credstore; echo dummy | tee /etc/private /etc/credstore/other");
 
 # --- what root names ---

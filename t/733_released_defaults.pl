@@ -39,7 +39,7 @@ sub use_release
 	return on("cd /usr/releases/$name; install patroni_ctl patroni_store patroni_supervisor /usr/bin; install *.so $library");
 }
 
-sub wait_for_leader { return $hosts->wait_for('the member leads', sub { ($hosts->try_on(1, 'sleep 0.5; patroni_ctl list -f tsv'))[1] =~ /\tLeader\trunning/ }); }
+sub wait_for_leader { return $hosts->wait_for('the member leads', sub { ($hosts->try_on(1, 'sleep 0.5; patroni_ctl show-config; patroni_ctl list -f tsv'))[1] =~ /ttl:.*\tLeader\trunning/s }); }
 
 # The lines of a text without comments, secrets and other values that differ in each run.
 sub lines_of

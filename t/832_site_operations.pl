@@ -79,7 +79,7 @@ sub fail_over
 $hosts->boot($_) for $north, $south, $proxy;
 $hosts->on($north, 'patroni_ctl setup --secure --scope demo --members 10.0.0.1 --clients 10.0.0.0/26 --force');
 $hosts->copy($north, '/etc/patroni_bgw/main.ca.crt', $proxy, '/root');
-$hosts->soon('the first site has a primary', qr/\tLeader\trunning/, $north, 'patroni_ctl list -f tsv');
+$hosts->soon('the first site is initialized', qr/ttl:.*\tLeader\trunning/s, $north, 'patroni_ctl show-config; patroni_ctl list -f tsv');
 # time limits for a busy machine
 $hosts->on($north, 'patroni_ctl edit-config --force -s ttl=20 -s loop_wait=1 -s retry_timeout=9 -s heartbeat_timeout=15s');
 $hosts->on($north, 'cd /; runuser -u postgres -- psql -h /run/postgresql -Xq -v ON_ERROR_STOP=1',

@@ -46,7 +46,7 @@ sub declined_switchover { my ($host) = @_; return $hosts->run_on($host, 'patroni
 $hosts->boot($_) for $north, $south, $third;
 $hosts->on($_, "install -d -o postgres $repository") for $north, $south;
 $hosts->on($north, "patroni_ctl setup --secure --scope demo --members 10.0.0.1 --clients 10.0.0.100/32 --backup-repository $repository --encrypt --force");
-$hosts->soon('the first site has a primary', qr/\tLeader\trunning/, $north, 'patroni_ctl list -f tsv');
+$hosts->soon('the first site is initialized', qr/ttl:.*\tLeader\trunning/s, $north, 'patroni_ctl show-config; patroni_ctl list -f tsv');
 # time limits for a busy machine
 $hosts->on($north, 'patroni_ctl edit-config --force -s ttl=60 -s loop_wait=1 -s retry_timeout=20 -s heartbeat_timeout=25s');
 
