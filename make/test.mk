@@ -127,7 +127,7 @@ pure: $(call objects,$(PURE_OBJS))
 	@scripts/pure.sh $(call objects,$(PURE_OBJS)) -- $(PURE_OBJS:.o=.c)
 
 # What only it can find: an include that points upwards, a file no list names.
-layering:
+layering: $(call objects,$(CTL_OBJS) $(CTL_MAIN))
 	@scripts/layering.sh $(LIBRARY_OBJS) $(MAIN_OBJS) $(STUB_OBJS) $(WORKER_OBJS)
 
 # What only it can find: a change to an extension script that has been released.

@@ -1,7 +1,7 @@
 #!/bin/sh
 # layering.sh OBJECT...: a folder includes headers only of folders listed
 # before it (docs/internals/architecture.md), and every source file is in a list of the
-# Makefile.  One result for each folder, one for the lists.
+# Makefile.  The objects of src/ctl must be built.  One result for each folder, one for the lists.
 passed=0 failed=0
 
 allowed_for() {
@@ -48,6 +48,36 @@ for folder in $folders; do
 		passed=$((passed + 1))
 	fi
 done
+
+# In src/ctl, a subfolder uses only those before it.  Symbols are compared as well as includes, because
+# a function can be declared in any header.  Of the files above the subfolders, only the commands
+# and their dispatch may use one, and then no subfolder may use them.
+ctl_order='order rotate proxy backup restore upgrade check site setup node'
+ctl_uses() {
+	grep -roE '^#[[:space:]]*include "ctl/[a-z_]+/[^"]*' src/ctl --include='*.[ch]' | sed 's,^src/ctl/,,; s,:.*"ctl/\(.*\), \1 \1,'
+	(cd "${BUILD:-build}/src/ctl" && printf '%s\n' "$@" | sed -n 's,^src/ctl/,,p' | xargs nm -A -g -P) | sed 's/\.o:/.c/' |
+		awk '$3 == "U" { uses[$1 " " $2] } $3 ~ /^[TDRB]$/ { file[$2] = $1 }
+			END { for (use in uses) { split(use, part); if (part[2] in file) print part[1], file[part[2]], part[2] } }'
+}
+bad=$(ctl_uses "$@" | awk -v order="$ctl_order" '
+	function level(path, part) { return split(path, part, "/") == 1 ? 0 : part[1] in rank ? rank[part[1]] : -1 }
+	BEGIN { for (n = split(order, folder); n > 0; n--) rank[folder[n]] = n }
+	{ from = level($1); to = level($2); line = "src/ctl/" $1 " uses " $3 }
+	from < 0 { print "src/ctl/" $1 " is in a folder that has no place in the order" }
+	from > 0 && to > from { print line ", which is above it" }
+	from == 0 && to > 0 { is_command[$1]; if ($1 !~ /^(cmd_.*|main|tree)\.c$/) print line ", but is no command" }
+	from > 0 && to == 0 { used[$2] = line }
+	$3 !~ /\// { n_symbols++ }
+	END {
+		for (file in used) if (file in is_command) print used[file] " of " file ", which uses a subfolder"
+		if (!n_symbols) print "the objects of src/ctl are missing"
+	}' | sort -u)
+if [ -n "$bad" ]; then
+	echo "$bad"
+	failed=$((failed + 1))
+else
+	passed=$((passed + 1))
+fi
 
 # only the code inside the server includes its headers
 bad=$(grep -lE '^#[[:space:]]*include "(postgres|fmgr|miscadmin|postgres_ext)\.h"' -r src test/sim --include="*.[ch]" | grep -v '^src/\(backend\|worker\)/')

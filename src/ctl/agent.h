@@ -26,6 +26,14 @@ typedef struct Agent
 	uint64_t version; /* of the record */
 } Agent;
 
+/* How the operator's command words an operation that needs more than the record's message. */
+typedef struct OperationWords
+{
+	const char *operation;
+	const char *(*next_message)(const json_t *record, size_t *n_seen); /* NULL = no further one */
+	int (*report_failure)(const json_t *record);					   /* returns the exit code */
+} OperationWords;
+
 /* agent.c */
 extern void agent_end_with_group(int signal_number);
 extern bool agent_open(Agent *agent, Ctl *ctl);
@@ -45,12 +53,12 @@ extern void agent_request_start(Agent *agent);
 extern bool agent_is_held(const Agent *agent);
 extern bool agent_set_hold(Agent *agent, const char *operation, Error *error);
 
-/* cmd_adopt.c */
+/* system_identifier.c */
 extern bool adopt_identifier(Store *store, const char *identifier);
 
 /* cmd_rolling.c, for the operator's command */
 extern int operation_begin(Ctl *ctl, const char *operation, const json_t *fields);
-extern int operation_follow(Ctl *ctl, json_t **last);
+extern int operation_follow(Ctl *ctl, const OperationWords *words, json_t **last);
 extern int ctl_cancel_operation(Ctl *ctl);
 extern int operation_begin_groups(Ctl *ctl, const char *operation, const json_t *fields_by_group);
 extern Ctl operation_in_group(const Ctl *ctl, int group);

@@ -38,7 +38,7 @@
 #include "config/config_internal.h"
 #include "config/own_store.h"
 #include "config/proxy_ca.h"
-#include "ctl/proxy/proxy.h"
+#include "ctl/proxy_records.h"
 #include "postgres/postgres_files.h"
 
 #define NODE_SUFFIX	   "-node.pem"

@@ -24,7 +24,7 @@
 #include "config/setting_seconds.h"
 #include "config/unit_hints.h"
 #include "ctl/admit.h"
-#include "ctl/site/witness.h"
+#include "ctl/witness.h"
 #include "dcs/port_probe.h"
 #include "dcs/server_survey.h"
 #include "ha/takeover_fitness.h"

@@ -7,8 +7,8 @@
  */
 #include "ctl/cmd_cluster.h"
 #include "ctl/admit.h"
-#include "ctl/site/witness.h"
 #include "config/own_store.h"
+#include "ctl/witness.h"
 
 #include <stdlib.h>
 #include <string.h>

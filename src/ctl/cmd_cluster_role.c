@@ -19,8 +19,8 @@
 #include "ctl/await_ready.h"
 #include "ctl/cluster_health.h"
 #include "ctl/site/other_site.h"
-#include "ctl/site/witness.h"
 #include "ctl/store_update.h"
+#include "ctl/witness.h"
 
 #define POLL_S		  1
 #define PUBLISH_POLLS 15 /* for what the leader publishes soon after the change */

@@ -23,7 +23,6 @@
 #include "ctl/await_ready.h"
 #include "ctl/phases.h"
 #include "ctl/store_update.h"
-#include "ctl/upgrade/upgrade_report.h"
 
 #define UNSEEN_MS 60000 /* for some supervisor to begin */
 #define OUTAGE_MS 60000 /* after which the command no longer waits for the DCS */
@@ -32,8 +31,9 @@
 /* What has been printed. */
 typedef struct Printed
 {
+	const OperationWords *words; /* NULL = only the record's */
 	size_t n_steps;
-	size_t n_phases; /* of a major upgrade */
+	size_t n_phases; /* for words->next_message() */
 	char message[2 * HA_TEXT_MAX];
 } Printed;
 
@@ -100,16 +100,11 @@ begin(Ctl *ctl, RollingRequest *request)
 	return CTL_EXIT_ERROR;
 }
 
-static bool
-is_upgrade(const json_t *record)
-{
-	return operation_operation_is(record, "upgrade");
-}
-
 static void
 print_phases(const json_t *record, Printed *printed)
 {
-	for (const char *message; (message = upgrade_next_message(record, &printed->n_phases)) != NULL;)
+	for (const char *message;
+		 (message = printed->words->next_message(record, &printed->n_phases)) != NULL;)
 	{
 		if (strcmp(message, printed->message) != 0)
 			printf("  %s\n", message);
@@ -124,7 +119,7 @@ print_progress(const json_t *record, Printed *printed)
 	const char *message = operation_message(record);
 	const json_t *step;
 
-	if (is_upgrade(record))
+	if (printed->words != NULL)
 		print_phases(record, printed);
 	for (; (step = json_array_get(steps, printed->n_steps)) != NULL &&
 		   operation_step_state_is(step, "done");
@@ -169,7 +164,7 @@ next_record(Ctl *ctl, CtlCluster **cluster)
 }
 
 static int
-report_end(const json_t *record)
+report_end(const json_t *record, const OperationWords *words)
 {
 	const char *name = rolling_name(operation_operation(record));
 
@@ -178,8 +173,8 @@ report_end(const json_t *record)
 		printf("Success: %s\n", operation_message(record));
 		return CTL_EXIT_OK;
 	}
-	if (is_upgrade(record))
-		return upgrade_report_failure(record);
+	if (words != NULL)
+		return words->report_failure(record);
 	if (operation_state_is(record, "canceled"))
 		return ctl_fail("The %s was canceled", name);
 	return ctl_fail("The %s failed: %s", name, operation_message(record));
@@ -201,10 +196,10 @@ await_a_member(Ctl *ctl, CtlCluster *cluster)
 /*
  * Print the progress until the operation ends.  Returns the exit code.  Unless "last" is NULL,
  * it receives the record as last read, or NULL, which the caller frees.  Without a group, a Citus
- * cluster is followed in group 0, which ends last.
+ * cluster is followed in group 0, which ends last.  "words" may be NULL.
  */
 int
-operation_follow(Ctl *ctl, json_t **last)
+operation_follow(Ctl *ctl, const OperationWords *words, json_t **last)
 {
 	int64_t unseen_ms = clock_now_ms() + UNSEEN_MS;
 	CtlCluster *cluster = NULL;
@@ -213,6 +208,8 @@ operation_follow(Ctl *ctl, json_t **last)
 	Printed printed = { 0 };
 	int status = CTL_EXIT_ERROR;
 
+	if (words != NULL && operation_operation_is(first, words->operation))
+		printed.words = words;
 	for (; record != NULL; record = next_record(ctl, &cluster))
 	{
 		if (!operation_id_is(record, text_of(first, "id")))
@@ -228,7 +225,7 @@ operation_follow(Ctl *ctl, json_t **last)
 				operation_of_record(record) != OPERATION_STOP &&
 				operation_of_record(record) != OPERATION_UPGRADE_CHECK)
 				await_ready(ctl, NULL);
-			status = report_end(record);
+			status = report_end(record, printed.words);
 			if (status != CTL_EXIT_OK && rolling_has_agents(record))
 				await_a_member(ctl, cluster);
 			break;
@@ -498,7 +495,7 @@ run_operation(Ctl *ctl, const char *operation, const char *verb)
 	else if (begin(ctl, &request) != CTL_EXIT_OK)
 		return CTL_EXIT_ERROR;
 	printf("The %s continues if this command is interrupted.\n", rolling_name(operation));
-	return operation_follow(ctl, NULL);
+	return operation_follow(ctl, NULL, NULL);
 }
 
 /* restart --rolling; returns the exit code, as do the next two. */

@@ -8,7 +8,7 @@
 #include "ctl/ctl.h"
 #include "ctl/cluster_health.h"
 #include "ctl/members.h"
-#include "ctl/site/witness.h"
+#include "ctl/witness.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -4,7 +4,7 @@
  *      patroni_ctl store: the state of the DCS, and repairs of the built-in one.
  *-------------------------------------------------------------------------
  */
-#include "ctl/cmd_store.h"
+#include "ctl/built_in_store.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -179,25 +179,6 @@ repair_own(const Ctl *ctl, StoreAdmin *admin, int asked, const json_t *members)
 		printf("Defragmented %s\n", admin->store.voters[voter].peer);
 	}
 	return CTL_EXIT_OK;
-}
-
-/* The settings of the built-in DCS in a local configuration.  False: the reason was reported. */
-bool
-store_read_built_in(const json_t *document, OwnStore *store)
-{
-	char *text = json_dumps(document, JSON_COMPACT);
-	LocalConfig *local = text != NULL ? local_config_from_json(text) : NULL;
-	ConfigProblems problems;
-	bool ok;
-
-	config_problems_init(&problems);
-	ok = local != NULL && own_store_settings(store, local, &problems);
-	if (!ok)
-		ctl_fail_with_problems(&problems);
-	config_problems_free(&problems);
-	local_config_free(local);
-	free(text);
-	return ok;
 }
 
 static int

@@ -17,7 +17,7 @@
 #include "base/privilege.h"
 #include "base/unit_name.h"
 #include "config/compat_version.h"
-#include "ctl/node/node_file.h"
+#include "ctl/node_file.h"
 #include "ctl/tree.h"
 
 extern char **environ;

@@ -401,6 +401,7 @@ extern int command_demote_cluster(Ctl *ctl);
 extern int command_promote_cluster(Ctl *ctl);
 extern int command_site_switchover(Ctl *ctl);
 extern int command_site_failover(Ctl *ctl);
+extern int command_site_agent(Ctl *ctl);
 extern int command_site_leave(Ctl *ctl);
 extern int command_site_rebuild(Ctl *ctl);
 extern int command_site_move_witness(Ctl *ctl);

@@ -21,7 +21,6 @@
 
 #include "ctl/check/check.h"
 #include "ctl/proxy/proxy.h"
-#include "ctl/site/site_operation.h"
 #include "postgres/drivers.h"
 
 static const char *const roles[] = { "leader", "primary", "standby-leader", "replica", "standby",

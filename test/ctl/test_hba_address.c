@@ -11,7 +11,7 @@
 
 #include <cmocka.h>
 
-#include "ctl/check/hba_address.h"
+#include "ctl/hba_address.h"
 
 static void
 addresses_match_as_in_the_server(void **state)

@@ -9,7 +9,7 @@
 #include <sys/stat.h>
 #include <sys/wait.h>
 
-#include "ctl/node/node_file.h"
+#include "ctl/node_file.h"
 
 #define NOBODY 65534
 

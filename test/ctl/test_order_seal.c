@@ -14,7 +14,7 @@
 #include <cmocka.h>
 
 #include "cluster/text.h"
-#include "ctl/site/order_seal.h"
+#include "ctl/order/order_seal.h"
 #include "dcs/memory_wire.h"
 
 #define ORDER_KEY "sites_operation"

@@ -20,9 +20,9 @@
 #include "cluster/records/operation.h"
 #include "cluster/text.h"
 #include "command/rolling.h"
+#include "ctl/order/site_operation.h"
 #include "ctl/phases.h"
 #include "ctl/restore/restore.h"
-#include "ctl/site/site_operation.h"
 #include "ctl/upgrade/upgrade.h"
 
 #define GROUPS_MAX	3

@@ -23,7 +23,7 @@
 
 const Wire *faultless_wire_of(const DcsConfig *config);
 #define wire_of faultless_wire_of
-#include "ctl/site/order_seal.h"
+#include "ctl/order/order_seal.h"
 #include "dcs/memory_wire.h"
 #undef wire_of
 

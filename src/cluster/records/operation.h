@@ -50,7 +50,7 @@ RECORD_TEXT(operation, ready, "With Citus, the last gated phase that this group 
 RECORD_TEXT(operation, decision, "`commit` or `undo`, once that is decided.")
 RECORD_OBJECT(operation, sites,
 	"With two sites: the `term`, the `other` site, and whether that `is_off` "
-	"(`ctl/site/site_operation.h`).")
+	"(`ctl/order/site_operation.h`).")
 RECORD_FLAG(operation, site_is_lost, "The other site has taken over after the commit point.")
 RECORD_TEXT(operation, owner, "In the key `operation`: the process that has begun it.")
 RECORD_FLAG(operation, owns_pause, "In the key `operation`: that process has paused the cluster.")

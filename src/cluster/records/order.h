@@ -31,7 +31,7 @@ RECORD_TEXT(order, first, "The member that gets the new data from the primary si
 RECORD_OBJECT(order, reports,
 	"By `SITE/MEMBER`: its `state` (`busy`, `ready` for the commit point, `done` or `refused`), "
 	"`message`, `beat`, `problems`, `notes` and `unseals`.")
-RECORD_BIGINT(order, serial, "Prevents the replay of an order (`ctl/site/order_seal.h`).")
+RECORD_BIGINT(order, serial, "Prevents the replay of an order (`ctl/order/order_seal.h`).")
 RECORD_LIST(order, sealed,
 	"The order, encrypted with each key of the site. Nothing that is not sealed may be executed.")
 /* clang-format on */

@@ -72,6 +72,12 @@ extern bool backup_with_private_config(Settings *settings, BackupProbe probe, vo
 extern bool backup_probe(const Ctl *ctl, const json_t *section, BackupProbe probe, void *context,
 						 Error *error) MUST_CHECK;
 
+/* backup_source.c */
+extern json_t *backup_user_stanza_info(const Settings *settings, const json_t *found,
+									   const char *stanza);
+extern bool backup_reload_settings(const Ctl *ctl, const json_t *config, Settings *settings);
+extern bool backup_find_source(const Ctl *ctl, const CtlCluster *cluster, Settings *settings);
+
 /* backup_secrets.c */
 extern bool backup_secrets_save(const json_t *document, const json_t *config, const char *data_dir,
 								Error *error) MUST_CHECK;

@@ -16,7 +16,6 @@
 #include "cluster/records/owner_record.h"
 #include "cluster/text.h"
 #include "ctl/agent.h"
-#include "ctl/restore/restore.h"
 #include "postgres/backup/backup_catalog.h"
 #include "postgres/backup/repository_owner.h"
 
@@ -180,7 +179,7 @@ backup_use_saved(BackupSession *session)
 		json_object_get(session->ctl->document, "postgresql") == NULL)
 		return true;
 	ok = backup_load_settings(session->ctl, session->config, &settings) &&
-		 restore_find_repository(session->ctl, session->cluster, &settings);
+		 backup_find_source(session->ctl, session->cluster, &settings);
 	if (ok && backup_is_enabled(&settings))
 	{
 		session->is_saved = strcmp(backup_repository(&settings),

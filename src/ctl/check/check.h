@@ -78,6 +78,9 @@ extern bool check_has_reason(const Check *check, FindingId code);
 extern bool check_differs_by_design(const Check *check, const char *parameter);
 extern void check_alike(Check *check, const char *what, const char *value, const char *remedy);
 
+/* check_rotation.c */
+extern void check_rotation(Check *check, const CtlCluster *cluster);
+
 /* check_server.c */
 extern SessionTarget check_login(const Check *check, const char *kind, const char *host, int port);
 extern void check_server(Check *check);

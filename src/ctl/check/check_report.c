@@ -280,7 +280,7 @@ check_report_health(Check *check)
 	json_array_foreach(json_object_get(health, "reasons"), i, reason)
 	{
 		finding = finding_of(reason, "problem");
-		/* proxy_check.c reports that one, with the command */
+		/* check_proxies.c reports that one, with the command */
 		if (strcmp(finding.code, finding_code(REASON_PROXY_LACKS_CANDIDATE)) != 0)
 			report_problem(check, check->ctl->scope, &finding);
 		check->is_in_operation |= strcmp(finding.code, finding_code(REASON_OPERATION)) == 0;

@@ -16,7 +16,7 @@
 #include "cluster/text.h"
 #include "config/hba_members.h"
 #include "config/node_list.h"
-#include "ctl/check/hba_address.h"
+#include "ctl/hba_address.h"
 #include "ctl/host_name.h"
 #include "ctl/member_login.h"
 

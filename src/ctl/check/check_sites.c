@@ -15,7 +15,7 @@
 #include "cluster/text.h"
 #include "config/site_compared.h"
 #include "ctl/rotate/rotate.h"
-#include "ctl/site/witness.h"
+#include "ctl/witness.h"
 
 static const char *
 remedy_for(const char *name)

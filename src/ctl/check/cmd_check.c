@@ -29,11 +29,10 @@
 #include "ctl/check/check_delays.h"
 #include "ctl/check/check_expiry.h"
 #include "ctl/check/check_features.h"
+#include "ctl/check/check_proxies.h"
 #include "ctl/check/check_sites.h"
 #include "ctl/cluster_health.h"
 #include "ctl/restore/restore_stanza.h"
-#include "ctl/rotate/rotate.h"
-#include "ctl/proxy/proxy.h"
 #include "ctl/services.h"
 #include "ha/facts.h"
 

@@ -20,7 +20,7 @@
 #include "config/node_list.h"
 #include "ctl/admit.h"
 #include "ctl/await_ready.h"
-#include "ctl/cmd_store.h"
+#include "ctl/built_in_store.h"
 #include "ctl/host_name.h"
 #include "ctl/node/node_citus.h"
 #include "ctl/node/node_groups.h"

@@ -34,7 +34,7 @@
 #include "config/rotation.h"
 #include "config/upgraded.h"
 #include "ctl/certificate.h"
-#include "ctl/node/node_file.h"
+#include "ctl/node_file.h"
 #include "ctl/services.h"
 #include "ctl/setup/cmd_setup.h"
 #include "ctl/subnets.h"

@@ -13,15 +13,11 @@
 #include <string.h>
 
 #include "cluster/records/proxy_record.h"
-#include "cluster/text.h"
 #include "config/hba_members.h"
 #include "config/rotation.h"
-#include "ctl/check/hba_address.h"
+#include "ctl/hba_address.h"
 #include "ctl/local_server.h"
-#include "ctl/proxy/proxy.h"
-#include "ctl/subnets.h"
-
-#define RULE_MAX 400
+#include "ctl/proxy_records.h"
 
 /*
  * In order, the rules that may admit an application, and those that reject all of them.  A rule for
@@ -39,10 +35,13 @@ static const char rules_sql[] =
 	"rolreplication) || "
 	"'" ROTATION_TEMPORARY_ROLE "'::text)) END";
 
-/* Set *is_admitted.  False: see "error". */
-static bool
-read_admission(PGconn *conn, const CtlMember *server, const json_t *record, bool *is_admitted,
-			   Error *error)
+/*
+ * Set *is_admitted to whether "server" admits the proxy.  "conn" is a superuser's session there.
+ * False: see "error".
+ */
+bool
+proxy_read_admission(PGconn *conn, const CtlMember *server, const json_t *record, bool *is_admitted,
+					 Error *error)
 {
 	PGresult *rules = local_server_query(conn, rules_sql, NULL, error);
 
@@ -69,12 +68,13 @@ read_admission(PGconn *conn, const CtlMember *server, const json_t *record, bool
 	return true;
 }
 
-static const char *
-missing_rule(const json_t *record, char rule[RULE_MAX])
+/* The line of pg_hba.conf that would admit the proxy.  Returns "rule". */
+const char *
+proxy_missing_rule(const json_t *record, char rule[PROXY_RULE_MAX])
 {
 	const char *host = proxy_record_host(record);
 
-	snprintf(rule, RULE_MAX, "%s all all %.300s%s scram-sha-256",
+	snprintf(rule, PROXY_RULE_MAX, "%s all all %.300s%s scram-sha-256",
 			 proxy_server_tls(record) == SERVER_TLS_NONE ? "host" : "hostssl", host,
 			 hba_host_mask(host));
 	return rule;
@@ -89,54 +89,13 @@ proxy_warn_unless_admitted(PGconn *conn, const CtlMember *server, const json_t *
 						   Error *error)
 {
 	bool is_admitted;
-	char rule[RULE_MAX];
+	char rule[PROXY_RULE_MAX];
 
-	if (!read_admission(conn, server, record, &is_admitted, error))
+	if (!proxy_read_admission(conn, server, record, &is_admitted, error))
 		return false;
 	if (!is_admitted)
 		ctl_warn("pg_hba.conf does not admit %s; add \"%s\" as "
 				 "docs/connecting.md#admitting-clients describes",
-				 proxy_record_host(record), missing_rule(record, rule));
+				 proxy_record_host(record), proxy_missing_rule(record, rule));
 	return true;
-}
-
-/*
- * Report the recorded proxies that check->member does not admit.  "conn" is a superuser's session
- * there.  Within one subnet, the address of a proxy is also the source of its connections.
- */
-void
-check_proxy_admission(Check *check, PGconn *conn)
-{
-	const char *name;
-	json_t *record;
-
-	/* the proxies of an isolated cluster are those of its original */
-	if (text_of(check->group->config, "isolated_from")[0] != '\0')
-		return;
-	json_object_foreach(proxy_records(check->group->config), name, record)
-	{
-		const char *host = proxy_record_host(record);
-		char rule[RULE_MAX];
-		char remedy[2 * RULE_MAX];
-		bool is_admitted = true;
-		Error error;
-
-		if (!read_admission(conn, check->member, record, &is_admitted, &error))
-			check_found(check, CHECK_CHECK_FAILED, NULL, "%s", error.message);
-		if (is_admitted)
-			continue;
-		snprintf(remedy, sizeof(remedy),
-				 "Add \"%s\" to the rules that postgresql.pg_hba_shared has: patroni_ctl "
-				 "edit-config",
-				 missing_rule(record, rule));
-		if (subnets_have_both(host, check->member->host))
-			check_found(check, CHECK_PROXY_NOT_ADMITTED, remedy,
-						"pg_hba.conf does not admit %s on %s, so all its clients are rejected",
-						proxy_record_type(record), host);
-		else
-			check_found(check, CHECK_PROXY_ADMISSION_UNKNOWN, remedy,
-						"pg_hba.conf does not admit %s on %s, unless that connects from another "
-						"address",
-						proxy_record_type(record), host);
-	}
 }

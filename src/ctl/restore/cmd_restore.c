@@ -25,12 +25,12 @@
 #include "config/delta.h"
 #include "ctl/agent.h"
 #include "ctl/backup/backup.h"
+#include "ctl/order/site_operation.h"
 #include "ctl/restore/copy.h"
 #include "ctl/restore/restore_stanza.h"
 #include "ctl/restore/restore_undo.h"
-#include "ctl/site/site_operation.h"
-#include "ctl/site/witness.h"
 #include "ctl/store_update.h"
+#include "ctl/witness.h"
 #include "postgres/backup/backup_catalog.h"
 #include "postgres/data_owner.h"
 #include "postgres/postgres_dir.h"
@@ -160,55 +160,6 @@ check_cluster(const CtlGroup *group, const char *name)
 	return true;
 }
 
-static bool
-load_settings(const Ctl *ctl, const json_t *config, Settings *settings)
-{
-	settings_free(settings);
-	settings_init(settings);
-	return backup_load_settings(ctl, config, settings);
-}
-
-/* Has the cluster no backups, or only the section of bootstrap.dcs, as on new hosts? */
-static bool
-has_initial_section(const Ctl *ctl, const CtlGroup *group, const Settings *settings)
-{
-	const json_t *initial = json_object_get(json_object_get(ctl->document, "bootstrap"), "dcs");
-
-	return !backup_is_enabled(settings) ||
-		   json_equal(json_object_get(group->config, "backup"), json_object_get(initial, "backup"));
-}
-
-/*
- * Replace the member's settings with those for the repository to read: the option's, or the
- * cluster's.  The node's copy of the section (backup_node.c) is more recent than bootstrap.dcs.
- * If there is none, the settings have no backups.
- */
-static bool
-find_repository(const Ctl *ctl, const CtlGroup *group, Settings *settings)
-{
-	const char *wanted = ctl->values[OPTION_REPOSITORY];
-	bool is_own = wanted == NULL || strcmp(wanted, backup_repository(settings)) == 0;
-	json_t *config;
-	bool ok;
-
-	if (is_own && !has_initial_section(ctl, group, settings))
-		return true;
-	if (!load_settings(ctl, NULL, settings))
-		return false;
-	if (backup_is_enabled(settings) &&
-		(wanted == NULL || strcmp(wanted, backup_repository(settings)) == 0))
-		return true;
-	if (is_own)
-		return load_settings(ctl, group->config, settings);
-	config = json_deep_copy(group->config);
-	ok = json_object_set_new(
-			 config, "backup",
-			 backup_section_create(ctl->document, wanted, !ctl->flags[OPTION_FORCE])) == 0 &&
-		 load_settings(ctl, config, settings);
-	json_decref(config);
-	return ok;
-}
-
 /* A BackupProbe for a RestorePart. */
 static bool
 plan_part(const Settings *source, void *context, Error *error)
@@ -255,55 +206,6 @@ relate_to_source(const CtlCluster *cluster, const char *source, json_t *plan)
 	json_decref(state);
 }
 
-/* Has this cluster taken backups into the repository?  An empty one on new hosts has not. */
-static bool
-is_in_use(const CtlCluster *cluster, const char *source)
-{
-	json_t *state = agent_get_key(cluster->store, "backup");
-	bool result =
-		strcmp(text_of(state, "repository"), source) == 0 &&
-		strcmp(text_of(state, "system_id"), cluster->groups[0].view.system_identifier) == 0;
-
-	json_decref(state);
-	return result;
-}
-
-/* If the cluster has changed from the saved repository to its own pgBackRest, forget the former. */
-static bool
-forget_abandoned(const Ctl *ctl, const CtlCluster *cluster, Settings *settings)
-{
-	const CtlGroup *group = &cluster->groups[0];
-	Settings member;
-	bool is_abandoned;
-
-	if (ctl->values[OPTION_REPOSITORY] != NULL || ctl->is_citus || !backup_is_enabled(settings))
-		return true;
-	if (!backup_load_settings(ctl, group->config, &member))
-		return false;
-	is_abandoned = !backup_is_enabled(&member) &&
-				   restore_stanza_is_current(&member, &group->view,
-											 is_in_use(cluster, backup_repository(settings)));
-	settings_free(&member);
-	return !is_abandoned || load_settings(ctl, group->config, settings);
-}
-
-/*
- * Give the member's settings the repository of built-in backups that a command reads, with its
- * secrets.  If there is none, the settings have no backups.  Prints its errors.
- */
-bool
-restore_find_repository(const Ctl *ctl, const CtlCluster *cluster, Settings *settings)
-{
-	const CtlGroup *group = &cluster->groups[0];
-
-	return find_repository(ctl, group, settings) && forget_abandoned(ctl, cluster, settings) &&
-		   (!backup_is_enabled(settings) ||
-			(backup_key_choose(ctl, backup_section(settings),
-							   is_in_use(cluster, backup_repository(settings))) &&
-			 backup_cipher_for_reading(ctl, json_object_get(group->config, "backup"),
-									   backup_section(settings))));
-}
-
 /* Give the member's settings the repository to read, and note it in the plan.  Prints its errors. */
 bool
 restore_choose_source(const Ctl *ctl, const CtlCluster *cluster, Settings *settings, json_t *plan)
@@ -311,7 +213,7 @@ restore_choose_source(const Ctl *ctl, const CtlCluster *cluster, Settings *setti
 	const CtlGroup *group = &cluster->groups[0];
 	Error error;
 
-	if (!restore_stanza_is_given(ctl) && !restore_find_repository(ctl, cluster, settings))
+	if (!restore_stanza_is_given(ctl) && !backup_find_source(ctl, cluster, settings))
 		return false;
 	if (!group_is_standby_cluster(group))
 		plan_set_member_directory(plan, settings->data_dir);
@@ -462,14 +364,14 @@ make_plan(RestorePart *parts, int index)
 		return false;
 	if (part->cluster->groups[0].config == NULL)
 	{
-		if (!load_settings(ctl, NULL, settings))
+		if (!backup_reload_settings(ctl, NULL, settings))
 			return false;
 		is_waiting = await_bootstrap(part);
 	}
 	group = &part->cluster->groups[0];
 	if (group->config == NULL && !plan_first_config(part, is_waiting))
 		return false;
-	if (!load_settings(ctl, group->config, settings))
+	if (!backup_reload_settings(ctl, group->config, settings))
 		return false;
 	plan_set_member(plan, settings->name);
 	if ((ctl->is_citus && !restore_parts_begin(parts, index)) ||
@@ -843,7 +745,7 @@ static int
 follow(Ctl *ctl)
 {
 	json_t *record = NULL;
-	int status = operation_follow(ctl, &record);
+	int status = operation_follow(ctl, NULL, &record);
 
 	if (status == CTL_EXIT_OK)
 	{

@@ -68,7 +68,6 @@ typedef struct Recovery
 
 /* cmd_restore.c */
 extern const char *restore_read_options(const Ctl *ctl, json_t *plan);
-extern bool restore_find_repository(const Ctl *ctl, const CtlCluster *cluster, Settings *settings);
 extern bool restore_choose_source(const Ctl *ctl, const CtlCluster *cluster, Settings *settings,
 								  json_t *plan);
 extern void restore_print_warnings(const json_t *warnings);

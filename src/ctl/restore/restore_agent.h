@@ -107,4 +107,11 @@ extern StepResult restore_step_resolve(void *context);
 /* restore_members.c */
 extern StepResult restore_step_check(void *context);
 
+/* restore_sites.c: the steps of the phases for two sites */
+extern StepResult site_restore_check(void *context);
+extern StepResult site_restore_pause(void *context);
+extern StepResult site_restore_claim(void *context);
+extern StepResult site_restore_confirm(void *context);
+extern StepResult site_restore_withdraw(void *context);
+
 #endif /* PATRONI_CTL_RESTORE_AGENT_H */

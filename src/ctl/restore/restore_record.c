@@ -11,7 +11,7 @@
 #include "cluster/records/operation.h"
 #include "cluster/records/restore_plan.h"
 #include "cluster/text.h"
-#include "ctl/site/site_operation.h"
+#include "ctl/order/site_operation.h"
 
 #define AGAIN "Do not resume it, because its groups may have different data: restore again"
 

@@ -247,50 +247,6 @@ has_same_backup(const json_t *info, const json_t *wanted)
 	return false;
 }
 
-/* The info of a stanza with the options in "found", as a new reference; NULL on failure.  Blocks. */
-static json_t *
-read_found(const Settings *settings, const json_t *found, const char *stanza)
-{
-	json_auto_t *document = json_copy(settings->document);
-	Settings other = *settings;
-	Error ignored;
-
-	error_clear(&ignored);
-	other.document = document;
-	if (json_object_set_new(document, "backup",
-							json_pack("{s:s, s:s, s:O}", "repository", USER_REPOSITORY_PREFIX,
-									  "stanza", stanza, "command",
-									  json_object_get(found, "command"))) != 0)
-		return NULL;
-	return pgbackrest_info(&other, &ignored);
-}
-
-/*
- * Has the stanza of archive_command replaced the built-in backups that this node's files still name?
- * On new hosts it may be the other way around, but then the stanza lacks the empty cluster's system.
- * "has_left": this cluster is known to have turned built-in backups off.  Blocks.
- */
-bool
-restore_stanza_is_current(const Settings *settings, const ClusterView *view, bool has_left)
-{
-	char command[USER_COMMAND_MAX];
-	json_auto_t *found = NULL;
-	json_auto_t *info = NULL;
-
-	user_stanza_command(settings, command);
-	found = user_stanza_parse(command);
-	if (json_object_get(found, "stanza") == NULL)
-		return false;
-	if (has_left ||
-		((info = read_found(settings, found, text_of(found, "stanza"))) != NULL &&
-		 pgbackrest_system_id(info, NULL) == strtoull(view->system_identifier, NULL, 10)))
-		return true;
-	ctl_warn("using the built-in backups in this node's configuration; for those of "
-			 "archive_command, add --stanza %s",
-			 text_of(found, "stanza"));
-	return false;
-}
-
 /*
  * Is the repository "repo" of "info" certainly none of those of archive_command, which "found"
  * describes?  Two files can describe one repository, so the backups are compared.  Blocks.
@@ -306,7 +262,7 @@ is_elsewhere(const Settings *settings, const json_t *found, const json_t *info, 
 	if (found == NULL ||
 		json_equal(json_object_get(found, "command"), json_object_get(section, "command")))
 		return false;
-	own = read_found(settings, found, text_of(section, "stanza"));
+	own = backup_user_stanza_info(settings, found, text_of(section, "stanza"));
 	/* a repository may be unreadable without the variables of archive_command */
 	json_array_foreach(json_object_get(own, "repo"), i, item)
 	{

@@ -11,8 +11,6 @@
 
 extern bool restore_stanza_is_given(const Ctl *ctl);
 extern const char *restore_stanza_usage_problem(const Ctl *ctl);
-extern bool restore_stanza_is_current(const Settings *settings, const ClusterView *view,
-									  bool has_left);
 extern bool restore_stanza_choose(const Ctl *ctl, const CtlGroup *group, Settings *settings,
 								  json_t *plan, Error *error) MUST_CHECK;
 extern bool restore_stanza_may_replace(const Ctl *ctl, const json_t *plan, Error *error) MUST_CHECK;

@@ -27,8 +27,8 @@
 #include "cluster/text.h"
 #include "command/rolling.h"
 #include "ctl/backup/backup.h"
+#include "ctl/order/site_operation.h"
 #include "ctl/restore/restore_undo.h"
-#include "ctl/site/site_operation.h"
 #include "postgres/replace/member_files.h"
 
 /* --- a recovery --- */

@@ -57,8 +57,9 @@ refuse(Rotate *rotate, const char *where, const char *hint)
 	return false;
 }
 
-static bool
-configuration_allows(Rotate *rotate)
+/* Can the command run with this node's configuration? */
+bool
+rotate_configuration_allows(Rotate *rotate)
 {
 	const Ctl *ctl = rotate->ctl;
 
@@ -157,8 +158,9 @@ record_revoked(Rotate *rotate)
 	json_object_set_new(rotate->state, "revoked", revoked);
 }
 
-static bool
-has_unrevoked(const Rotate *rotate)
+/* Does a removed node still know the passwords? */
+bool
+rotate_has_unrevoked(const Rotate *rotate)
 {
 	json_t *list = node_list_parse(rotate_key(rotate, NODE_LIST_KEY).value);
 	char key[ROTATION_ACK_KEY_SIZE];
@@ -420,7 +422,7 @@ rotate_passwords(Rotate *rotate, const char *request)
 	const RotationRole *role = rotation_roles;
 	bool is_repeated;
 
-	if (!configuration_allows(rotate))
+	if (!rotate_configuration_allows(rotate))
 		return false;
 	while (role->name != NULL && !is_requested(rotate, request, role))
 		role++;
@@ -434,7 +436,7 @@ rotate_passwords(Rotate *rotate, const char *request)
 	if (!complete_request(rotate))
 		return false;
 	/* a node that was removed meanwhile knows the new passwords */
-	if (strcmp(request, "all") == 0 && has_unrevoked(rotate))
+	if (strcmp(request, "all") == 0 && rotate_has_unrevoked(rotate))
 		is_repeated = false;
 	if (!is_repeated &&
 		!(start_request(rotate, request) && publish_request(rotate) && complete_request(rotate)))
@@ -509,27 +511,4 @@ command_show_password(Ctl *ctl)
 	*strchrnul(password, ROTATION_SEPARATOR) = '\0';
 	puts(password);
 	return CTL_EXIT_OK;
-}
-
-/* For "patroni_ctl check": an unfinished rotation, and removed nodes that know the passwords. */
-void
-check_rotation(Check *check, const CtlCluster *cluster)
-{
-	Rotate rotate = { .ctl = check->ctl, .store = cluster->store };
-	char remedy[64];
-
-	/* the fields that are needed here are not sealed */
-	rotate.state = json_loads(rotate_key(&rotate, ROTATION_KEY).value, 0, NULL);
-	snprintf(remedy, sizeof(remedy), "patroni_ctl rotate-password %.16s",
-			 text_of(rotate.state, "request"));
-	if (json_object_get(rotate.state, "request") != NULL)
-		check_found(check, CHECK_ROTATION_INCOMPLETE, remedy,
-					"a change of passwords is not complete");
-	else if (configuration_allows(&rotate) && has_unrevoked(&rotate))
-		check_remark(check, CHECK_PASSWORDS_NOT_ROTATED, "patroni_ctl rotate-password all",
-					 "a removed node still knows the cluster's passwords");
-	else if (rotate_needs_migration(&rotate))
-		check_remark(check, CHECK_SECRETS_NOT_MIGRATED, "patroni_ctl rotate-password key",
-					 "the password in the configuration file decrypts secrets in the DCS");
-	json_decref(rotate.state);
 }

@@ -12,7 +12,7 @@
 #include <libpq-fe.h>
 
 #include "config/rotation.h"
-#include "ctl/check/check.h"
+#include "ctl/ctl.h"
 
 /* For hints: the procedure for clusters that "rotate-password" refuses. */
 #define ROTATE_BY_HAND "\"Changing passwords by hand\" in docs/security.md"
@@ -70,6 +70,7 @@ extern bool rotate_await_streaming(Rotate *rotate, const json_t *synchronous) MU
 
 /* cmd_rotate.c */
 extern bool rotate_is_possible(const Ctl *ctl);
-extern void check_rotation(Check *check, const CtlCluster *cluster);
+extern bool rotate_configuration_allows(Rotate *rotate) MUST_CHECK;
+extern bool rotate_has_unrevoked(const Rotate *rotate);
 
 #endif /* PATRONI_CTL_ROTATE_H */

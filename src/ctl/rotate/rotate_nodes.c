@@ -13,7 +13,7 @@
 #include "cluster/text.h"
 #include "config/config_internal.h"
 #include "config/node_list.h"
-#include "ctl/cmd_store.h"
+#include "ctl/built_in_store.h"
 #include "dcs/base64.h"
 #include "store/admin.h"
 

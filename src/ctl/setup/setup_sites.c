@@ -38,6 +38,7 @@
 #include "ctl/agent.h"
 #include "ctl/certificate.h"
 #include "ctl/host_name.h"
+#include "ctl/node_file.h"
 #include "ctl/setup/setup_nodes.h"
 #include "ctl/services.h"
 #include "ctl/setup/setup_questions.h"

@@ -9,8 +9,6 @@
 
 #include "ctl/ctl.h"
 
-#define SETUP_WITNESS_FILE "witness.yml"
-
 extern bool setup_sites_is_wanted(const Ctl *ctl);
 extern int setup_sites(const Ctl *ctl, const char *path);
 

@@ -3,7 +3,7 @@
  * setup_staging.c
  *      setup --from-backup: checks the repository, and describes the bootstrap from it.
  *
- * The node that initializes the cluster then runs restore/staging_agent.c.
+ * The node that initializes the cluster then runs staging_agent.c.
  *-------------------------------------------------------------------------
  */
 #include "ctl/setup/setup_staging.h"

@@ -16,8 +16,8 @@
 #include "ctl/admit.h"
 #include "ctl/await_ready.h"
 #include "ctl/check/check_sites.h"
-#include "ctl/site/witness.h"
 #include "ctl/store_update.h"
+#include "ctl/witness.h"
 #include "ha/patience.h"
 
 #define TIMEOUT_S 120 /* in addition to the site ttl, for which a failover waits */

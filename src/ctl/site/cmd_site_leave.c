@@ -8,8 +8,8 @@
  * not use the witness, and so is also the way out when the witness is lost for good.
  *-------------------------------------------------------------------------
  */
-#include "ctl/site/witness.h"
 #include "ctl/store_update.h"
+#include "ctl/witness.h"
 
 #define SEE_MANUAL "See \"Returning to one site\" in docs/multisite.md."
 

@@ -14,7 +14,7 @@
 #include "cluster/standby_ready.h"
 #include "cluster/verdict_sites.h"
 #include "ctl/admit.h"
-#include "ctl/site/witness.h"
+#include "ctl/witness.h"
 
 #define STEP_TIMEOUT_S 600 /* for each step, apart from the copies */
 

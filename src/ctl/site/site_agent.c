@@ -7,9 +7,11 @@
  * (cluster/site_order.h).  It has no phases: it compares the member's files with the site lease, so
  * a member that was down does the same later.  The HA loop stops a server with superseded data.
  *
- * site_plan.c decides.  The data is replaced and kept as on a standby of the primary site.
+ * site_plan.c decides, and site_version.c has the steps of an upgrade.  The data is replaced and kept as on a standby of the primary site.
  *-------------------------------------------------------------------------
  */
+#include "ctl/site/site_agent.h"
+
 #include <inttypes.h>
 #include <libgen.h>
 #include <stdlib.h>
@@ -21,80 +23,21 @@
 #include "cluster/records/operation.h"
 #include "cluster/records/order.h"
 #include "cluster/records/restore_plan.h"
-#include "cluster/records/upgrade_plan.h"
 #include "cluster/site_hosts.h"
 #include "cluster/fields.h"
-#include "cluster/roster.h"
-#include "cluster/site_order.h"
 #include "cluster/standby_ready.h"
 #include "cluster/text.h"
 #include "command/rolling.h"
+#include "ctl/order/site_operation.h"
 #include "ctl/restore/restore.h"
-#include "ctl/site/order_seal.h"
 #include "ctl/site/other_site.h"
-#include "ctl/site/site_operation.h"
 #include "ctl/site/site_plan.h"
-#include "ctl/site/witness.h"
-#include "ctl/upgrade/upgrade.h"
 #include "node/site_role.h"
 #include "postgres/replace/kept_data.h"
 
 #define ROUND_MS 250
 #define IDLE_MS	 2000 /* after a failure, or while the witness is unreachable */
 #define BEAT_MS	 3000
-
-/* In the local DCS: this site's values of the settings that an upgrade has replaced. */
-#define BACK_PATCH_KEY "upgraded_config"
-
-typedef struct SiteAgent
-{
-	Upgrade up; /* its agent and error serve a restore too */
-	Witness *witness;
-	OrderParty party;
-	OrderStatus status;
-	json_t *shown;	 /* the key as it was when the round began; not authenticated */
-	json_t *order;	 /* its content if that is authentic, else NULL */
-	json_t *remarks; /* the lists "problems" and "notes" of this stage */
-	SiteMirror role;
-	char key[SITE_REPORTER_MAX];  /* of this member's report */
-	char source[CLUSTER_URL_MAX]; /* of the primary site, if an upgrade reads from there */
-	const char *state;			  /* for the next report */
-	bool keeps;					  /* the old data, if FOLLOW_MAY_CLEAR holds */
-	int64_t beat_ms;
-	json_t *first_report; /* that of the member "first", as last seen */
-	int64_t first_seen_ms;
-} SiteAgent;
-
-static bool
-has_text(const json_t *object, const char *key, const char *text)
-{
-	return strcmp(text_of(object, key), text) == 0;
-}
-
-static const ClusterView *
-view_of(const SiteAgent *site)
-{
-	return store_view(site->up.agent.store);
-}
-
-static const SiteLease *
-lease_of(const SiteAgent *site)
-{
-	return &site->witness->view.lease;
-}
-
-static bool
-is_lease_of(const SiteAgent *site, const char *identifier)
-{
-	return strtoull(identifier, NULL, 10) == lease_of(site)->system_identifier;
-}
-
-static StepResult
-waits(SiteAgent *site, const char *reason)
-{
-	error_set(&site->up.error, "%s", reason);
-	return STEP_WAITS;
-}
 
 /* --- the order --- */
 
@@ -125,27 +68,29 @@ report(SiteAgent *site, const char *message, bool is_busy)
 
 /* As upgrade_tick().  Only a check is given up when its stage ends. */
 bool
-site_agent_tick(SiteAgent *site)
+site_agent_tick(void *context)
 {
+	SiteAgent *site = context;
 	bool is_check = order_stage_is(site->order, "check");
 	json_t *order;
 	bool is_current;
 
 	if (clock_now_ms() < site->beat_ms + BEAT_MS)
 		return true;
-	agent_wait(&site->up.agent, 0);
+	agent_wait(&site->agent, 0);
 	witness_refresh(site->witness, 0);
 	(void) report(site, is_check ? "checking" : "changing the version", true);
 	order = site_order_read(site->witness);
 	is_current = is_same_stage(order, site->order);
 	json_decref(order);
-	return !is_check || is_current || error_set(&site->up.error, "the check has ended");
+	return !is_check || is_current || error_set(&site->error, "the check has ended");
 }
 
 /* As upgrade_remark(), for this member's report. */
 bool
-site_agent_remark(SiteAgent *site, const char *list, const char *text)
+site_agent_remark(void *context, const char *list, const char *text)
 {
+	SiteAgent *site = context;
 	json_t *line = cluster_json_text(text);
 	json_t *patch = json_pack("{s:{s:b}}", list, json_string_value(line), true);
 
@@ -157,39 +102,13 @@ site_agent_remark(SiteAgent *site, const char *list, const char *text)
 	return true;
 }
 
-/* The conn_url to use instead of this site's leader, borrowed; NULL = none.  "site" may be NULL. */
-const char *
-site_agent_source(const SiteAgent *site)
-{
-	return site != NULL && site->source[0] != '\0' ? site->source : NULL;
-}
-
-static bool
-use_primary_site(SiteAgent *site)
-{
-	ConfigProblems problems;
-	LocalConfig *local = NULL;
-	Settings settings;
-
-	config_problems_init(&problems);
-	settings_init(&settings);
-	if (local_config_read(&local, site->up.agent.ctl->path, environ, &problems) &&
-		site_role_merge(&settings, local, NULL, &site->role, &problems))
-		memcpy(site->source, settings.remote.url, sizeof(site->source));
-	settings_free(&settings);
-	local_config_free(local);
-	config_problems_free(&problems);
-	return site->source[0] != '\0' ||
-		   error_set(&site->up.error, "the address of the primary site is not known");
-}
-
 /* --- the stage "check" --- */
 
 static bool
 can_keep_data(SiteAgent *site, const json_t *plan, bool *keeps)
 {
-	const Settings *settings = &site->up.agent.settings;
-	Error *error = &site->up.error;
+	const Settings *settings = &site->agent.settings;
+	Error *error = &site->error;
 	char copy[sizeof(settings->data_dir)];
 	const char *parent = dirname(memcpy(copy, settings->data_dir, sizeof(copy)));
 
@@ -202,54 +121,15 @@ can_keep_data(SiteAgent *site, const json_t *plan, bool *keeps)
 	return *keeps || plan_may_discard(plan) || error_wrap(error, "cannot keep the old data");
 }
 
-/* A member that is down now would have no plan for its conversion. */
-static void
-report_absent_members(SiteAgent *site)
-{
-	Upgrade *up = &site->up;
-	json_t *roster = agent_get_key(up->agent.store, ROSTER_KEY);
-	const char *name;
-	json_t *entry;
-
-	json_object_foreach(roster, name, entry)
-	{
-		if (cluster_find_member(view_of(site), name) == NULL)
-			(void) site_agent_remark(
-				site, KEY_OF(operation, problems),
-				upgrade_text(up,
-							 "member \"%s\" is down: start it, or run in that site \"patroni_ctl "
-							 "forget %s %s\"",
-							 name, up->agent.settings.scope, name));
-	}
-	json_decref(roster);
-}
-
-static bool
-check_upgrade(SiteAgent *site)
-{
-	Upgrade *up = &site->up;
-
-	if (cluster_is_leader(view_of(site), up->agent.settings.name))
-		report_absent_members(site);
-	if (up->agent.settings.multisite.restore_command[0] != '\0')
-		(void) site_agent_remark(site, KEY_OF(operation, problems),
-								 "multisite.restore_command reads the old version's archive; "
-								 "remove it for the upgrade");
-	if (!use_primary_site(site) || !upgrade_check(up))
-		(void) site_agent_remark(site, KEY_OF(operation, problems), up->error.message);
-	return !upgrade_plan_id_is(up->plan, operation_id(up->record)) || upgrade_clean_up(up);
-}
-
 static StepResult
 run_check(SiteAgent *site)
 {
-	Upgrade *up = &site->up;
 	bool keeps;
 
-	up->record = order_check(site->order);
-	if (order_operation_is(site->order, "upgrade") ? !check_upgrade(site)
-												   : !can_keep_data(site, up->record, &keeps))
-		(void) site_agent_remark(site, KEY_OF(operation, problems), up->error.message);
+	if (order_operation_is(site->order, "upgrade")
+			? !site_version_check(site)
+			: !can_keep_data(site, order_check(site->order), &keeps))
+		(void) site_agent_remark(site, KEY_OF(operation, problems), site->error.message);
 	return STEP_DONE;
 }
 
@@ -266,33 +146,6 @@ is_undecided(const SiteAgent *site)
 		   (lease->is_paused || lease->number < number);
 }
 
-/* The plan needs a running server, so it is made now. */
-static StepResult
-get_ready(SiteAgent *site)
-{
-	Upgrade *up = &site->up;
-	const char *has_caught_up;
-
-	if (has_text(site_order_report(site->order, site->role.site, up->agent.settings.name), "state",
-				 "ready") ||
-		!operation_id_is(up->record, order_id(site->order)) ||
-		!is_lease_of(site, operation_old_identifier(up->record)))
-		return STEP_DONE;
-	if (!upgrade_plan_id_is(up->plan, operation_id(up->record)) ||
-		!upgrade_exists(up, up->work_dir, "/server.conf"))
-	{
-		if (!upgrade_make_plan(up))
-			return STEP_FAILED;
-	}
-	has_caught_up =
-		upgrade_query(up, upgrade_connect(up),
-					  "SELECT pg_last_wal_replay_lsn() - '0/0' > $1::numeric - 16 * 1024 * 1024",
-					  upgrade_text(up, "%" PRIu64, lease_of(site)->lsn));
-	if (has_caught_up == NULL)
-		return STEP_FAILED;
-	return strcmp(has_caught_up, "t") == 0 ? STEP_DONE : waits(site, "it lags behind the primary");
-}
-
 /* --- replacing the data --- */
 
 static bool
@@ -303,7 +156,7 @@ is_superseded(const SiteAgent *site)
 
 	return strcmp(lease->site, site->role.site) != 0 &&
 		   lease->mark.former_identifier != lease->system_identifier &&
-		   control_file_load(site->up.agent.settings.data_dir, &control, NULL) &&
+		   control_file_load(site->agent.settings.data_dir, &control, NULL) &&
 		   site_mark_supersedes(
 			   &lease->mark, lease->system_identifier,
 			   (SiteData){ .system_identifier = control.system_identifier,
@@ -318,19 +171,8 @@ has_current_system(const SiteAgent *site)
 {
 	ControlFile control;
 
-	return control_file_load(site->up.agent.settings.data_dir, &control, NULL) &&
+	return control_file_load(site->agent.settings.data_dir, &control, NULL) &&
 		   control.system_identifier == lease_of(site)->system_identifier;
-}
-
-/* Does the lease name the version that this member does not use? */
-static bool
-needs_other_version(const SiteAgent *site)
-{
-	const Upgrade *up = &site->up;
-
-	return up->plan != NULL &&
-		   is_lease_of(site, upgrade_uses(up, &up->old) ? operation_new_identifier(up->record)
-														: upgrade_plan_old_identifier(up->plan));
 }
 
 static bool
@@ -343,7 +185,7 @@ primary_site_responds(const SiteAgent *site)
 
 	(void) site_hosts_choose(&site->role, lease, &hosts);
 	section = json_pack("{s:s, s:s}", "host", hosts.host, "port", hosts.port);
-	other_site_ask(site->up.agent.ctl, section, &other);
+	other_site_ask(site->agent.ctl, section, &other);
 	json_decref(section);
 	return other.has_primary && other.system_identifier == lease->system_identifier &&
 		   other.timeline >= lease->mark.restored_timeline;
@@ -377,131 +219,51 @@ become_first(SiteAgent *site)
 		   site_order_swap(site->witness, order, &(Error){ 0 });
 }
 
-/* The patch that restores this site's values of the settings in "patch".  A new object. */
-static json_t *
-inverse_of(json_t *patch, const json_t *config)
-{
-	json_t *inverse = json_pack("{}");
-	const char *key;
-	json_t *value;
-
-	json_object_foreach(patch, key, value)
-	{
-		json_t *own = json_object_get(config, key);
-
-		json_object_set_new(inverse, key,
-							json_is_object(value) ? inverse_of(value, own)
-							: own != NULL		  ? json_incref(own)
-												  : json_null());
-	}
-	return inverse;
-}
-
-/* Apply the commands of the WAL archive for the version that the lease names. */
-static bool
-patch_config(SiteAgent *site)
-{
-	Upgrade *up = &site->up;
-	json_t *forward = operation_config_patch(up->record);
-	json_t *config = agent_get_key(up->agent.store, "config");
-	json_t *back = agent_get_key(up->agent.store, BACK_PATCH_KEY);
-	bool is_forward = is_lease_of(site, operation_new_identifier(up->record));
-	bool ok = true;
-
-	if (json_object_size(forward) > 0 && is_forward && back == NULL)
-		ok = agent_put_key(&up->agent, BACK_PATCH_KEY, back = inverse_of(forward, config));
-	if (ok && json_object_size(forward) > 0)
-		ok = upgrade_patch_config(up, is_forward	 ? forward
-									  : back != NULL ? back
-													 : operation_back_patch(up->record));
-	json_decref(back);
-	json_decref(config);
-	return ok;
-}
-
 /* Make the DCS of this site describe the new data.  A leader has that already. */
-static bool
-adopt(SiteAgent *site, bool is_upgrade)
+bool
+site_agent_adopt(SiteAgent *site)
 {
-	Upgrade *up = &site->up;
+	char identifier[24];
 
 	if (view_of(site)->has_leader && is_lease_of(site, view_of(site)->system_identifier))
 		return true;
-	if ((is_upgrade && !patch_config(site)) || !agent_put_key(&up->agent, "failsafe", NULL) ||
-		!adopt_identifier(up->agent.store,
-						  upgrade_text(up, "%" PRIu64, lease_of(site)->system_identifier)))
-		return error_set(&up->error, "could not write to the DCS");
+	snprintf(identifier, sizeof(identifier), "%" PRIu64, lease_of(site)->system_identifier);
+	if (!agent_put_key(&site->agent, "failsafe", NULL) ||
+		!adopt_identifier(site->agent.store, identifier))
+		return error_set(&site->error, "could not write to the DCS");
 	return is_lease_of(site, view_of(site)->system_identifier) ||
-		   error_set(&up->error, "the DCS does not show the new system identifier");
-}
-
-static StepResult
-convert_data(SiteAgent *site)
-{
-	if (!adopt(site, true) ||
-		(!view_of(site)->has_leader && !site->role.is_primary && !use_primary_site(site)))
-		return STEP_FAILED;
-	return upgrade_catch_up(&site->up);
+		   error_set(&site->error, "the DCS does not show the new system identifier");
 }
 
 static bool
 clear_data(SiteAgent *site)
 {
-	Upgrade *up = &site->up;
-
 	ctl_warn("site \"%s\" was restored: %s the data of this member, which is then cloned",
 			 lease_of(site)->site, site->keeps ? "renaming" : "removing");
-	return adopt(site, false) &&
-		   restore_files_clear(&up->agent.settings, order_restore(site->order), site->keeps,
-							   &up->error) &&
-		   restore_files_commit(&up->agent.settings, &up->error);
+	return site_agent_adopt(site) &&
+		   restore_files_clear(&site->agent.settings, order_restore(site->order), site->keeps,
+							   &site->error) &&
+		   restore_files_commit(&site->agent.settings, &site->error);
 }
 
 /* --- afterward --- */
 
-/*
- * If the upgrade ran in this site before a site change, its key is still here.  A standby that was
- * kept needs it for its conversion, which begins when the key no longer names it.
- */
-static bool
-forget_upgrade(SiteAgent *site)
-{
-	Upgrade *up = &site->up;
-	json_t *upgraded = agent_get_key(up->agent.store, UPGRADE_KEY);
-	bool ok = agent_put_key(&up->agent, BACK_PATCH_KEY, NULL);
-
-	if (operation_keep(upgraded)[0] != '\0')
-		ok = ok &&
-			 json_object_set(upgraded, KEY_OF(operation, was_kept),
-							 json_object_get(upgraded, KEY_OF(operation, keep))) == 0 &&
-			 operation_unset_keep(upgraded) == 0 &&
-			 agent_put_key(&up->agent, UPGRADE_KEY, upgraded);
-	else if (operation_was_kept(upgraded)[0] == '\0' ||
-			 upgrade_is_named(up, upgraded, KEY_OF(operation, was_kept)))
-		ok = ok && agent_put_key(&up->agent, UPGRADE_KEY, NULL);
-	json_decref(upgraded);
-	return ok || error_set(&up->error, "could not write to the DCS");
-}
-
 static StepResult
 await_stream(SiteAgent *site)
 {
-	Upgrade *up = &site->up;
-	const Member *self = cluster_find_member(view_of(site), up->agent.settings.name);
+	const Member *self = cluster_find_member(view_of(site), site->agent.settings.name);
 	bool is_finish = order_stage_is(site->order, "finish");
 
-	/* the upgrade was undone, or taken back before this member was converted */
-	if (!is_finish && up->plan != NULL && !upgrade_is_converted(up) &&
-		is_lease_of(site, upgrade_plan_old_identifier(up->plan)) && !upgrade_clean_up(up))
+	if (!is_finish && !site_version_drop_unused(site))
 		return STEP_FAILED;
 	if (self != NULL && self->progress[0] != '\0')
 		return waits(site, self->progress);
 	if (self == NULL || !is_lease_of(site, view_of(site)->system_identifier) ||
-		!agent_server_runs(up->agent.settings.data_dir) || needs_other_version(site) ||
+		!agent_server_runs(site->agent.settings.data_dir) || site_version_is_other(site) ||
 		self->timeline < lease_of(site)->mark.restored_timeline ||
 		!(standby_is_ready(self) || self->role == ROLE_PRIMARY))
 		return waits(site, "waiting until it streams");
-	return !is_finish || (upgrade_clean_up(up) && forget_upgrade(site)) ? STEP_DONE : STEP_FAILED;
+	return !is_finish || site_version_finish(site) ? STEP_DONE : STEP_FAILED;
 }
 
 /* --- the stages "follow" and "finish" --- */
@@ -509,7 +271,7 @@ await_stream(SiteAgent *site)
 static bool
 find_fact(SiteAgent *site, FollowFact fact)
 {
-	const Agent *agent = &site->up.agent;
+	const Agent *agent = &site->agent;
 	const ClusterView *view = view_of(site);
 	char note[PATH_MAX];
 
@@ -528,9 +290,9 @@ find_fact(SiteAgent *site, FollowFact fact)
 		case FOLLOW_IS_UNDECIDED:
 			return is_undecided(site);
 		case FOLLOW_HAS_UPGRADE_PLAN:
-			return site->up.plan != NULL;
+			return site_version_has_plan(site);
 		case FOLLOW_NEEDS_VERSION:
-			return needs_other_version(site);
+			return site_version_is_other(site);
 		case FOLLOW_HAS_RESTORE_PLAN:
 			return order_restore(site->order) != NULL;
 		case FOLLOW_MISSED_UPGRADE:
@@ -573,7 +335,7 @@ execute(SiteAgent *site, const FollowRule *rule)
 		case FOLLOW_FAIL:
 			return STEP_FAILED;
 		case FOLLOW_GET_READY:
-			if ((result = get_ready(site)) != STEP_DONE)
+			if ((result = site_version_get_ready(site)) != STEP_DONE)
 				return result;
 			site->state = "ready";
 			return waits(site, rule->reason);
@@ -584,12 +346,12 @@ execute(SiteAgent *site, const FollowRule *rule)
 		case FOLLOW_HOLD:
 			return STEP_HOLD;
 		case FOLLOW_CONVERT:
-			return convert_data(site);
+			return site_version_convert(site);
 		case FOLLOW_CLEAR:
 			return clear_data(site) ? STEP_RELEASE : STEP_FAILED;
 		case FOLLOW_RETURN:
-			return restore_files_return(&site->up.agent.settings, &site->up.error) ? STEP_RELEASE
-																				   : STEP_FAILED;
+			return restore_files_return(&site->agent.settings, &site->error) ? STEP_RELEASE
+																			 : STEP_FAILED;
 		case FOLLOW_RELEASE:
 			return STEP_RELEASE;
 	}
@@ -603,7 +365,7 @@ run_follow(SiteAgent *site)
 	const FollowRule *rule;
 	FollowFact needed;
 
-	site->up.record = order_upgrade(site->order);
+	site_version_use_order(site);
 	site->keeps = true;
 	while ((rule = site_plan_next(facts, &needed)) == NULL)
 	{
@@ -613,7 +375,7 @@ run_follow(SiteAgent *site)
 			facts.fail |= needed;
 	}
 	if (rule->reason != NULL)
-		error_set(&site->up.error, "%s", rule->reason);
+		error_set(&site->error, "%s", rule->reason);
 	return execute(site, rule);
 }
 
@@ -623,7 +385,7 @@ run_follow(SiteAgent *site)
 static bool
 begin_round(SiteAgent *site)
 {
-	Agent *agent = &site->up.agent;
+	Agent *agent = &site->agent;
 	json_t *order;
 
 	if (site->witness == NULL && agent->settings.multisite.is_enabled)
@@ -636,10 +398,10 @@ begin_round(SiteAgent *site)
 	}
 	agent_wait(agent, 0);
 	witness_refresh(site->witness, 0);
-	error_clear(&site->up.error);
+	error_clear(&site->error);
 	json_decref(site->order);
 	site->party = order_party(&agent->settings, agent->store, site->witness->store);
-	site->status = order_accept(&site->party, &site->order, &site->up.error);
+	site->status = order_accept(&site->party, &site->order, &site->error);
 	sites_view_read(&site->witness->view, store_view(site->witness->store));
 	order = site_order_read(site->witness);
 	if (!is_same_stage(order, site->shown))
@@ -648,8 +410,7 @@ begin_round(SiteAgent *site)
 	site->shown = order;
 	site_mirror_read(&site->role, view_of(site));
 	site_order_reporter(site->key, site->witness->site, agent->settings.name);
-	json_array_clear(site->up.texts);
-	site->source[0] = '\0';
+	site_version_begin_round(site);
 	site->state = "busy";
 	return true;
 }
@@ -658,7 +419,7 @@ begin_round(SiteAgent *site)
 static bool
 is_wanted(const SiteAgent *site)
 {
-	const Agent *agent = &site->up.agent;
+	const Agent *agent = &site->agent;
 
 	return agent_is_held(agent) ||
 		   (site_order_awaits(site->shown, &site->role, agent->settings.name) &&
@@ -679,7 +440,7 @@ log_obstacle(const char *text)
 static StepResult
 refuse_order(SiteAgent *site)
 {
-	Error *error = &site->up.error;
+	Error *error = &site->error;
 
 	error_wrap(error, "the order in the witness DCS is refused");
 	log_obstacle(error->message);
@@ -692,7 +453,7 @@ refuse_order(SiteAgent *site)
 static StepResult
 run_order(SiteAgent *site)
 {
-	const Agent *agent = &site->up.agent;
+	const Agent *agent = &site->agent;
 	json_t *completion;
 	StepResult result;
 
@@ -709,7 +470,7 @@ run_order(SiteAgent *site)
 	}
 	result = order_stage_is(site->order, "check") ? run_check(site) : run_follow(site);
 	if (result == STEP_DONE && order_complete(&site->party, site->order, agent->settings.name,
-											  site->remarks, &site->up.error) != DCS_DONE)
+											  site->remarks, &site->error) != DCS_DONE)
 		return STEP_FAILED;
 	return result;
 }
@@ -718,8 +479,8 @@ run_order(SiteAgent *site)
 static int
 run_round(SiteAgent *site)
 {
-	Agent *agent = &site->up.agent;
-	Error *error = &site->up.error;
+	Agent *agent = &site->agent;
+	Error *error = &site->error;
 	StepResult result;
 
 	if (!begin_round(site))
@@ -755,26 +516,21 @@ int
 command_site_agent(Ctl *ctl)
 {
 	static SiteAgent site;
-	Upgrade *up = &site.up;
 	int code = CTL_EXIT_ERROR;
 
-	up->site = &site;
-	up->texts = json_array();
 	site.remarks = json_pack("{}");
-	if (agent_open(&up->agent, ctl) && (upgrade_load_plan(up) || ctl_report(&up->error)))
+	if (agent_open(&site.agent, ctl) && (site_version_open(&site) || ctl_report(&site.error)))
 	{
-		umask(data_directory_file_mode(up->agent.settings.data_dir) & S_IRGRP ? 027 : 077);
+		umask(data_directory_file_mode(site.agent.settings.data_dir) & S_IRGRP ? 027 : 077);
 		while ((code = run_round(&site)) < 0)
 			continue;
 	}
-	PQfinish(up->conn);
+	site_version_close(&site);
 	witness_close(site.witness);
 	json_decref(site.shown);
 	json_decref(site.order);
 	json_decref(site.remarks);
 	json_decref(site.first_report);
-	json_decref(up->plan);
-	json_decref(up->texts);
-	agent_close(&up->agent);
+	agent_close(&site.agent);
 	return code;
 }

@@ -15,7 +15,7 @@
 #include "cluster/roster.h"
 #include "cluster/text.h"
 #include "command/rolling.h"
-#include "ctl/site/site_operation.h"
+#include "ctl/order/site_operation.h"
 #include "ctl/store_update.h"
 
 #define TIMEOUT_S			 60
@@ -608,7 +608,7 @@ run(const Requests *all)
 	else if (!ctl->flags[OPTION_NO_WAIT])
 	{
 		puts("The members continue if this command is interrupted.");
-		status = operation_follow(ctl, &last);
+		status = operation_follow(ctl, &upgrade_words, &last);
 		print_result(first, last);
 		if (status == CTL_EXIT_OK && operation_has_old_identifier(last) &&
 			!operation_action_is(last, "check"))

@@ -40,9 +40,19 @@ typedef struct UpgradeSide
 	const char *config_dir; /* "" = data_dir, or the same for both versions */
 } UpgradeSide;
 
+/* What replaces the phase loop on a member that follows the upgrade of the other site. */
+typedef struct UpgradeFollower
+{
+	bool (*tick)(void *context);
+	bool (*remark)(void *context, const char *list, const char *text);
+	void *context;
+	char source[CLUSTER_URL_MAX]; /* the conn_url to use instead of this site's leader; "" = none */
+} UpgradeFollower;
+
 typedef struct Upgrade
 {
-	Agent agent;
+	Agent *agent; /* borrowed, as is the next */
+	Error *error;
 	PhaseLoop loop;
 	json_t *record;			 /* that of "loop" */
 	bool has_upgraded;		 /* this process has run pg_upgrade */
@@ -51,12 +61,11 @@ typedef struct Upgrade
 	UpgradeSide old;		 /* these point into the plan */
 	UpgradeSide new;
 	const char *work_dir;
-	json_t *texts;			/* of upgrade_text() */
-	PGconn *conn;			/* of upgrade_connect() */
-	struct SiteAgent *site; /* instead of "loop", in the standby site; else NULL */
-	PGconn **blockers;		/* malloc'ed; the sessions that block the two-phase commits of Citus */
+	json_t *texts;			  /* of upgrade_text() */
+	PGconn *conn;			  /* of upgrade_connect() */
+	UpgradeFollower follower; /* used instead of "loop" if it has a context */
+	PGconn **blockers; /* malloc'ed; the sessions that block the two-phase commits of Citus */
 	int n_blockers;
-	Error error;
 } Upgrade;
 
 /* upgrade_agent.c */
@@ -67,11 +76,21 @@ extern bool upgrade_remark(Upgrade *up, const char *list, const char *text);
 extern bool upgrade_is_named(const Upgrade *up, const json_t *object, const char *key);
 extern bool upgrade_is_overdue(const Upgrade *up);
 
+/* upgrade_report.c */
+extern const OperationWords upgrade_words;
+
 /* upgrade_steps.c */
 extern const Phase upgrade_phases[];
 extern bool upgrade_follow_leader(Upgrade *up);
 extern bool upgrade_patch_config(Upgrade *up, const json_t *change);
 extern StepResult upgrade_catch_up(Upgrade *up);
+
+/* upgrade_sites.c: the steps of the phases for two sites */
+extern StepResult site_upgrade_check(void *context);
+extern StepResult site_upgrade_pause(void *context);
+extern StepResult site_upgrade_claim(void *context);
+extern StepResult site_upgrade_back(void *context);
+extern StepResult site_upgrade_finish(void *context);
 
 /* upgrade_check.c */
 extern bool upgrade_check(Upgrade *up);

@@ -13,14 +13,13 @@
 
 #include "cluster/records/operation.h"
 #include "cluster/text.h"
-#include "ctl/site/site_operation.h"
 #include "postgres/postgres_files.h"
 
 /* Does this key of the object have the member's name? */
 bool
 upgrade_is_named(const Upgrade *up, const json_t *object, const char *key)
 {
-	return strcmp(text_of(object, key), up->agent.settings.name) == 0;
+	return strcmp(text_of(object, key), up->agent->settings.name) == 0;
 }
 
 /* See phase_loop_is_overdue(). */
@@ -41,15 +40,16 @@ upgrade_update(Upgrade *up, json_t *patch)
 bool
 upgrade_tick(Upgrade *up)
 {
-	return up->site != NULL ? site_agent_tick(up->site) : phase_loop_tick(&up->loop);
+	return up->follower.context != NULL ? up->follower.tick(up->follower.context)
+										: phase_loop_tick(&up->loop);
 }
 
 /* See phase_loop_remark(). */
 bool
 upgrade_remark(Upgrade *up, const char *list, const char *text)
 {
-	return up->site != NULL ? site_agent_remark(up->site, list, text)
-							: phase_loop_remark(&up->loop, list, text);
+	return up->follower.context != NULL ? up->follower.remark(up->follower.context, list, text)
+										: phase_loop_remark(&up->loop, list, text);
 }
 
 static bool
@@ -120,22 +120,24 @@ catch_up(void *context)
 {
 	Upgrade *up = context;
 
-	return agent_is_held(&up->agent) ? upgrade_catch_up(up) : STEP_DONE;
+	return agent_is_held(up->agent) ? upgrade_catch_up(up) : STEP_DONE;
 }
 
 /* patroni_ctl upgrade-agent; returns the exit code. */
 int
 command_upgrade_agent(Ctl *ctl)
 {
-	Upgrade up = { .texts = json_array() };
-	bool ok = agent_open(&up.agent, ctl) && (upgrade_load_plan(&up) || ctl_report(&up.error));
+	Agent agent = { 0 };
+	Error error = { 0 };
+	Upgrade up = { .agent = &agent, .error = &error, .texts = json_array() };
+	bool ok = agent_open(&agent, ctl) && (upgrade_load_plan(&up) || ctl_report(&error));
 	int code;
 
-	umask(data_directory_file_mode(up.agent.settings.data_dir) & S_IRGRP ? 027 : 077);
+	umask(data_directory_file_mode(agent.settings.data_dir) & S_IRGRP ? 027 : 077);
 	up.loop = (PhaseLoop){
 		.table = &upgrade_table,
-		.agent = &up.agent,
-		.error = &up.error,
+		.agent = &agent,
+		.error = &error,
 		.context = &up,
 		.begin_round = begin_round,
 		.catch_up = catch_up,
@@ -145,6 +147,6 @@ command_upgrade_agent(Ctl *ctl)
 	PQfinish(up.conn);
 	json_decref(up.plan);
 	json_decref(up.texts);
-	agent_close(&up.agent);
+	agent_close(&agent);
 	return code;
 }

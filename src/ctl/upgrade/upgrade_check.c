@@ -221,7 +221,7 @@ static bool
 check_archive_setting(Upgrade *up, const char *section, const char *name, const char *option)
 {
 	const json_t *local =
-		json_object_get(json_object_get(up->agent.ctl->document, "postgresql"), section);
+		json_object_get(json_object_get(up->agent->ctl->document, "postgresql"), section);
 	const char *value =
 		upgrade_query(up, up->conn, "SELECT nullif(current_setting($1), '(disabled)')", name);
 	const char *wanted = json_string_value(json_object_get(up->record, name));
@@ -232,7 +232,7 @@ check_archive_setting(Upgrade *up, const char *section, const char *name, const 
 	if (archive_skip_unwrap(value) != NULL)
 		value = archive_skip_unwrap(value);
 	if (wanted == NULL &&
-		settings_text(&up->agent.settings, "backup", "repository", NULL) != NULL &&
+		settings_text(&up->agent->settings, "backup", "repository", NULL) != NULL &&
 		strstr(value, "pgbackrest") != NULL)
 		return check_pgbackrest(up) &&
 			   (backup_command_is_own(value) ||
@@ -250,7 +250,7 @@ check_archive_setting(Upgrade *up, const char *section, const char *name, const 
 			upgrade_text(up, "the new version needs its own WAL archive; pass %s", option));
 	if (strcmp(wanted, value) != 0 &&
 		(json_object_get(local, name) != NULL ||
-		 own_conf_altered(&up->agent.settings, name, altered, sizeof(altered))))
+		 own_conf_altered(&up->agent->settings, name, altered, sizeof(altered))))
 		return upgrade_remark(
 			up, KEY_OF(operation, problems),
 			upgrade_text(up, "move %s to the dynamic configuration, so that it can be replaced",
@@ -288,14 +288,14 @@ is_own_method(const Settings *settings, const char *method)
 static bool
 report_replica_methods(Upgrade *up)
 {
-	json_t *methods = settings_replica_methods(&up->agent.settings);
+	json_t *methods = settings_replica_methods(&up->agent->settings);
 	bool ok = true;
 
 	for (size_t i = 0; ok && i < json_array_size(methods); i++)
 	{
 		const char *method = json_string_value(json_array_get(methods, i));
 
-		ok = method == NULL || is_own_method(&up->agent.settings, method) ||
+		ok = method == NULL || is_own_method(&up->agent->settings, method) ||
 			 upgrade_remark(up, KEY_OF(operation, notes),
 							upgrade_text(up,
 										 "the replica method \"%s\" is not tested; make sure that "
@@ -316,8 +316,8 @@ upgrade_query_databases(Upgrade *up, const char *sql)
 
 	for (size_t i = 0; text != NULL && i < json_array_size(names); i++)
 	{
-		PGconn *conn = session_open_database(up->conn, json_string_value(json_array_get(names, i)),
-											 &up->error);
+		PGconn *conn =
+			session_open_database(up->conn, json_string_value(json_array_get(names, i)), up->error);
 		json_t *part;
 
 		if (upgrade_has_citus(up))
@@ -351,7 +351,7 @@ check_libraries(Upgrade *up, PGconn *scratch)
 			upgrade_query(up, scratch, json_string_value(json_array_get(loads, i)), NULL) != NULL ||
 			upgrade_remark(up, KEY_OF(operation, problems),
 						   upgrade_text(up, "install the extension for PostgreSQL %d: %s",
-										up->new.major, up->error.message));
+										up->new.major, up->error->message));
 	json_decref(loads);
 	return ok;
 }
@@ -378,7 +378,7 @@ check_space(Upgrade *up)
 		return upgrade_file_error(up, "access", up->old.data_dir);
 	if ((unsigned long long) disk.f_bavail * disk.f_frsize >= needed + own)
 		return true;
-	return error_set(&up->error, "the file system of \"%s\" needs %llu MB of free space%s",
+	return error_set(up->error, "the file system of \"%s\" needs %llu MB of free space%s",
 					 up->old.data_dir, (needed + own) >> 20,
 					 own >> 20 == 0 ? ""
 									: upgrade_text(up,
@@ -392,13 +392,13 @@ static bool
 check_paths(Upgrade *up)
 {
 	const char *prefix = upgrade_text(up, "%s/", up->old.data_dir);
-	char *text = json_dumps(up->agent.settings.document, 0);
+	char *text = json_dumps(up->agent->settings.document, 0);
 	const char *at = text;
-	bool ok = text != NULL || error_set(&up->error, "out of memory");
+	bool ok = text != NULL || error_set(up->error, "out of memory");
 
 	for (; ok && at != NULL && (at = strstr(at, prefix)) != NULL; at++)
 		ok = at[strlen(prefix)] == '"' ||
-			 error_set(&up->error,
+			 error_set(up->error,
 					   "the configuration names \"%.*s\"; move it out of the data directory",
 					   (int) strcspn(at, "\" "), at);
 	free(text);
@@ -411,10 +411,10 @@ check_new_directory(Upgrade *up)
 	const char *probe = upgrade_text(up, "%s/link_test", up->new.data_dir);
 	int major;
 
-	if (!data_directory_version(up->new.data_dir, &major, &up->error))
+	if (!data_directory_version(up->new.data_dir, &major, up->error))
 		return false;
 	if (major != up->new.major)
-		return error_set(&up->error, "\"%s\" contains PostgreSQL %d", up->new.bin_dir, major);
+		return error_set(up->error, "\"%s\" contains PostgreSQL %d", up->new.bin_dir, major);
 	return (link(upgrade_text(up, "%s/PG_VERSION", up->old.data_dir), probe) == 0 &&
 			unlink(probe) == 0) ||
 		   upgrade_file_error(up, "create hard links from the old data directory in",
@@ -425,15 +425,15 @@ check_new_directory(Upgrade *up)
 static bool
 check_dynamic_paths(Upgrade *up)
 {
-	const char *config = store_view(up->agent.store)->config_json;
+	const char *config = store_view(up->agent->store)->config_json;
 
-	if (up->old.wal_dir[0] != '\0' && upgraded_waldir(up->agent.settings.document)[0] != '\0' &&
-		upgraded_waldir(up->agent.ctl->document)[0] == '\0')
-		return error_set(&up->error, "move postgresql.basebackup from the dynamic configuration to "
-									 "the configuration files, so that waldir can be replaced");
+	if (up->old.wal_dir[0] != '\0' && upgraded_waldir(up->agent->settings.document)[0] != '\0' &&
+		upgraded_waldir(up->agent->ctl->document)[0] == '\0')
+		return error_set(up->error, "move postgresql.basebackup from the dynamic configuration to "
+									"the configuration files, so that waldir can be replaced");
 	return config == NULL || up->old.config_dir[0] == '\0' ||
 		   strstr(config, upgrade_text(up, "%s/", up->old.config_dir)) == NULL ||
-		   error_set(&up->error,
+		   error_set(up->error,
 					 "move the settings that name \"%s\" from the dynamic configuration to the "
 					 "configuration files, so that they can be replaced",
 					 up->old.config_dir);
@@ -483,7 +483,7 @@ name_failed_object(Upgrade *up, const char *dump)
 	FILE *file;
 
 	/* warnings may precede the error */
-	for (const char *at = up->error.message; (at = strstr(at, dump)) != NULL; at++)
+	for (const char *at = up->error->message; (at = strstr(at, dump)) != NULL; at++)
 		place = at + strlen(dump);
 	file = place != NULL && place[0] == ':' ? fopen(dump, "re") : NULL;
 	if (file == NULL)
@@ -494,7 +494,7 @@ name_failed_object(Upgrade *up, const char *dump)
 	free(line);
 	fclose(file);
 	if (object[0] != '\0')
-		(void) error_wrap(&up->error, "in database \"%s\" (Name: %s)", database, object);
+		(void) error_wrap(up->error, "in database \"%s\" (Name: %s)", database, object);
 }
 
 /*
@@ -524,12 +524,12 @@ restore_schema(Upgrade *up, const UpgradeSide *side)
 	if (!ok)
 		name_failed_object(up, dump);
 	/* 15.20 gives each column the option pg_attver, which 17.10 does not know */
-	if (!ok && strstr(up->error.message, "unrecognized parameter") != NULL)
-		(void) error_wrap(&up->error, "it may have been released before the running minor version, "
-									  "so install its latest minor version");
+	if (!ok && strstr(up->error->message, "unrecognized parameter") != NULL)
+		(void) error_wrap(up->error, "it may have been released before the running minor version, "
+									 "so install its latest minor version");
 	(void) unlink(dump);
 	return ok ||
-		   error_wrap(&up->error, "could not restore the schema on PostgreSQL %d", side->major);
+		   error_wrap(up->error, "could not restore the schema on PostgreSQL %d", side->major);
 }
 
 /* pg_dump locks all tables of a database.  If it filled the lock table, clients would get errors. */
@@ -548,7 +548,7 @@ check_locks(Upgrade *up)
 		if (json_integer_value(json_array_get(values, i)) > needed)
 			needed = json_integer_value(json_array_get(values, i));
 	json_decref(values);
-	return needed == 0 || error_set(&up->error,
+	return needed == 0 || error_set(up->error,
 									"pg_dump has to lock all tables; raise "
 									"max_locks_per_transaction to %d and restart the members",
 									(int) needed);
@@ -589,13 +589,13 @@ rehearse_citus(Upgrade *up)
 	bool ok;
 
 	if (check_on_scratch_server(up, false) &&
-		agent_stop_server(up->new.data_dir, SIGINT, UPGRADE_STOP_MS, &up->error) &&
+		agent_stop_server(up->new.data_dir, SIGINT, UPGRADE_STOP_MS, up->error) &&
 		upgrade_initdb(up, &copy))
 		conn = upgrade_open_binary(up, &copy, SCRATCH_OPTIONS);
 	ok = conn != NULL && restore_schema(up, &copy);
 	PQfinish(conn);
 	began_ms = clock_now_ms();
-	return ok && agent_stop_server(copy.data_dir, SIGINT, UPGRADE_STOP_MS, &up->error) &&
+	return ok && agent_stop_server(copy.data_dir, SIGINT, UPGRADE_STOP_MS, up->error) &&
 		   upgrade_citus_convert(up, &copy) && upgrade_verify_primary(up) &&
 		   record_estimate(up, began_ms);
 }
@@ -668,8 +668,8 @@ check_format(Upgrade *up, PGconn *leader)
 		format);
 	return differences != NULL &&
 		   (differences[0] == '\0' ||
-			error_set(&up->error, "%s run \"patroni_ctl reinit %s %s\"", differences,
-					  up->agent.settings.scope, up->agent.settings.name));
+			error_set(up->error, "%s run \"patroni_ctl reinit %s %s\"", differences,
+					  up->agent->settings.scope, up->agent->settings.name));
 }
 
 /* Can this standby be converted? */
@@ -680,7 +680,7 @@ check_standby(Upgrade *up)
 	bool ok = (upgrade_query(up, leader,
 							 "SELECT pg_catalog.pg_read_binary_file('PG_VERSION', 0, 1, false)",
 							 NULL) != NULL ||
-			   error_wrap(&up->error, "could not read files on the primary as pg_rewind does")) &&
+			   error_wrap(up->error, "could not read files on the primary as pg_rewind does")) &&
 			  check_format(up, leader);
 
 	PQfinish(leader);

@@ -118,7 +118,7 @@ typedef bool (*DatabaseTask)(Upgrade *up, PGconn **conn, const void *argument);
 bool
 upgrade_has_citus(const Upgrade *up)
 {
-	return up->agent.settings.citus.is_enabled;
+	return up->agent->settings.citus.is_enabled;
 }
 
 /* Run a task in each database with the extension.  It may keep the connection, and set it to NULL. */
@@ -128,17 +128,17 @@ in_databases(Upgrade *up, PGconn *server, DatabaseTask task, const void *argumen
 	const char *text = upgrade_query(up, server, UPGRADE_DATABASES_SQL, NULL);
 	json_t *names = text != NULL ? json_loads(text, 0, NULL) : NULL;
 	bool ok =
-		names != NULL || (text != NULL && error_set(&up->error, "could not list the databases"));
+		names != NULL || (text != NULL && error_set(up->error, "could not list the databases"));
 
 	for (size_t i = 0; ok && i < json_array_size(names); i++)
 	{
 		const char *name = json_string_value(json_array_get(names, i));
-		PGconn *conn = session_open_database(server, name, &up->error);
+		PGconn *conn = session_open_database(server, name, up->error);
 		const char *has_citus = upgrade_query(up, conn, HAS_CITUS_SQL, NULL);
 
 		ok = (has_citus != NULL && upgrade_tick(up) &&
 			  (strcmp(has_citus, "t") != 0 || task(up, &conn, argument))) ||
-			 error_wrap(&up->error, "database \"%s\"", name);
+			 error_wrap(up->error, "database \"%s\"", name);
 		PQfinish(conn);
 	}
 	json_decref(names);
@@ -177,7 +177,7 @@ report_obstacles(Upgrade *up, PGconn **conn, const void *argument)
 					 groups != NULL && strchr(groups, '"') == NULL ? groups : "[]")
 	};
 	bool ok = report_obstacle(up, conn, &rebalance) &&
-			  (up->agent.settings.citus.group != CITUS_COORDINATOR ||
+			  (up->agent->settings.citus.group != CITUS_COORDINATOR ||
 			   report_obstacle(up, conn, &strangers));
 
 	(void) argument;
@@ -213,7 +213,7 @@ upgrade_citus_check_version(Upgrade *up, PGconn *scratch)
 
 	return old != NULL && new != NULL &&
 		   (strcmp(old, new) == 0 ||
-			error_set(&up->error,
+			error_set(up->error,
 					  "PostgreSQL %d has Citus %s, but PostgreSQL %d has Citus %s; install the "
 					  "same version for both",
 					  up->old.major, old, up->new.major, new));
@@ -233,7 +233,7 @@ upgrade_citus_follow_estimate(Upgrade *up)
 		if (operation_id_is(record, up->loop.record.id) && operation_estimate_s(record) > longest)
 			longest = operation_estimate_s(record);
 	}
-	return up->agent.settings.citus.group == CITUS_COORDINATOR && longest > own &&
+	return up->agent->settings.citus.group == CITUS_COORDINATOR && longest > own &&
 		   upgrade_update(up, json_pack("{s:I}", KEY_OF(operation, estimate_s), longest));
 }
 
@@ -261,7 +261,7 @@ block_database(Upgrade *up, PGconn **conn, const void *argument)
 
 	(void) argument;
 	if (blockers == NULL)
-		return error_set(&up->error, "out of memory");
+		return error_set(up->error, "out of memory");
 	up->blockers = blockers;
 	if (!execute(up, conn,
 				 upgrade_text(up, "SET lock_timeout = %" PRId64, up->loop.record.timeout_ms)) ||
@@ -285,7 +285,7 @@ upgrade_citus_block(void *context)
 	if (upgrade_pause_pgbouncer(up) && in_databases(up, upgrade_connect(up), block_database, NULL))
 		return STEP_DONE;
 	upgrade_citus_unblock(up);
-	error_wrap(&up->error, "could not block distributed commits");
+	error_wrap(up->error, "could not block distributed commits");
 	return STEP_FAILED;
 }
 
@@ -317,11 +317,11 @@ upgrade_citus_end_sessions(Upgrade *up)
 	const char *blockers = "0";
 	PostmasterFile file;
 
-	if (up->n_blockers == 0 || !agent_is_paused(&up->agent) || upgrade_connect(up) == NULL)
+	if (up->n_blockers == 0 || !agent_is_paused(up->agent) || upgrade_connect(up) == NULL)
 		return;
 	for (int i = 0; i < up->n_blockers; i++)
 		blockers = upgrade_text(up, "%s,%d", blockers, PQbackendPID(up->blockers[i]));
-	(void) agent_stop_server(up->old.data_dir, SIGTERM, 0, &up->error);
+	(void) agent_stop_server(up->old.data_dir, SIGTERM, 0, up->error);
 	while (postmaster_file_read(up->old.data_dir, &file) && strcmp(file.status, "stopping") != 0 &&
 		   clock_now_ms() < until_ms)
 		usleep(POLL_US);
@@ -346,7 +346,7 @@ execute_in_temporary_server(Upgrade *up, const UpgradeSide *side, const char *sq
 	Error ignored;
 
 	PQfinish(server);
-	return agent_stop_server(side->data_dir, SIGINT, UPGRADE_STOP_MS, ok ? &up->error : &ignored) &&
+	return agent_stop_server(side->data_dir, SIGINT, UPGRADE_STOP_MS, ok ? up->error : &ignored) &&
 		   ok;
 }
 
@@ -355,10 +355,10 @@ bool
 upgrade_citus_convert(Upgrade *up, const UpgradeSide *from)
 {
 	return (execute_in_temporary_server(up, from, prepare_sql) ||
-			error_wrap(&up->error, "could not save the metadata of Citus")) &&
+			error_wrap(up->error, "could not save the metadata of Citus")) &&
 		   upgrade_pg_upgrade(up, from, false) &&
 		   (execute_in_temporary_server(up, &up->new, "SELECT citus_finish_pg_upgrade()") ||
-			error_wrap(&up->error, "could not restore the metadata of Citus"));
+			error_wrap(up->error, "could not restore the metadata of Citus"));
 }
 
 /*
@@ -376,5 +376,5 @@ upgrade_citus_revert(Upgrade *up)
 		upgrade_text(up,
 					 "could not revert citus_prepare_pg_upgrade(): %s; in each database, execute "
 					 "the comment on the table public.pg_dist_local_group",
-					 up->error.message));
+					 up->error->message));
 }

@@ -68,7 +68,7 @@ static const char *const server_files[] = {
 bool
 upgrade_file_error(Upgrade *up, const char *verb, const char *path)
 {
-	return error_set(&up->error, "could not %s \"%s\": %s", verb, path, strerror(errno));
+	return error_set(up->error, "could not %s \"%s\": %s", verb, path, strerror(errno));
 }
 
 /* Does the concatenation of the two exist?  In case of doubt it does. */
@@ -82,7 +82,7 @@ upgrade_exists(Upgrade *up, const char *directory, const char *suffix)
 bool
 upgrade_write(Upgrade *up, const char *path, const char *text)
 {
-	return file_replace(path, text, strlen(text), 0600, &up->error);
+	return file_replace(path, text, strlen(text), 0600, up->error);
 }
 
 static bool
@@ -90,7 +90,7 @@ write_json(Upgrade *up, const char *directory, const char *suffix, const json_t 
 {
 	char *text = json_dumps(value, JSON_INDENT(2));
 	bool ok = text != NULL ? upgrade_write(up, upgrade_text(up, "%s%s", directory, suffix), text)
-						   : error_set(&up->error, "out of memory");
+						   : error_set(up->error, "out of memory");
 
 	free(text);
 	return ok;
@@ -103,7 +103,7 @@ remove_file(Upgrade *up, const char *directory, const char *suffix)
 
 	if (unlink(path) != 0)
 		return errno == ENOENT || upgrade_file_error(up, "remove", path);
-	return directory_sync(upgrade_parent(up, path), &up->error);
+	return directory_sync(upgrade_parent(up, path), up->error);
 }
 
 static const UpgradeSide *
@@ -139,7 +139,7 @@ upgrade_uses(const Upgrade *up, const UpgradeSide *side)
 {
 	char path[PATH_MAX];
 
-	return path_beside(path, up->agent.settings.data_dir, "") && strcmp(path, side->data_dir) == 0;
+	return path_beside(path, up->agent->settings.data_dir, "") && strcmp(path, side->data_dir) == 0;
 }
 
 /* Read the member's plan, if there is one. */
@@ -148,18 +148,18 @@ upgrade_load_plan(Upgrade *up)
 {
 	char path[PATH_MAX];
 
-	if (!path_beside(path, up->agent.settings.data_dir, ROLLING_PLAN_SUFFIX))
-		return error_set(&up->error, "data directory name is too long");
+	if (!path_beside(path, up->agent->settings.data_dir, ROLLING_PLAN_SUFFIX))
+		return error_set(up->error, "data directory name is too long");
 	use_plan(up, json_load_file(path, 0, NULL));
 	return !upgrade_exists(up, path, "") || upgrade_uses(up, &up->old) ||
-		   upgrade_uses(up, &up->new) || error_set(&up->error, "file \"%s\" is invalid", path);
+		   upgrade_uses(up, &up->new) || error_set(up->error, "file \"%s\" is invalid", path);
 }
 
 static bool
 is_plain_path(Upgrade *up, const char *path)
 {
 	return (path[0] == '/' && path[strspn(path, PATH_CHARACTERS)] == '\0') ||
-		   error_set(&up->error,
+		   error_set(up->error,
 					 "path \"%s\" must be absolute, and consist of letters, digits and \"/._-+@:\"",
 					 path);
 }
@@ -169,7 +169,7 @@ is_unused(Upgrade *up, const char *pattern)
 {
 	glob_t found = { 0 };
 	bool ok = pattern[0] == '\0' || glob(pattern, 0, NULL, &found) != 0 ||
-			  error_set(&up->error, "\"%s\" already exists; move it away", found.gl_pathv[0]);
+			  error_set(up->error, "\"%s\" already exists; move it away", found.gl_pathv[0]);
 
 	globfree(&found);
 	return ok;
@@ -180,8 +180,8 @@ make_work_directory(Upgrade *up)
 {
 	char conf[PATH_MAX] = "";
 
-	return (conf_path(&up->agent.settings, conf, sizeof(conf)) ||
-			error_set(&up->error, "config_dir is too long")) &&
+	return (conf_path(&up->agent->settings, conf, sizeof(conf)) ||
+			error_set(up->error, "config_dir is too long")) &&
 		   is_plain_path(up, conf) &&
 		   (mkdir(up->work_dir, 0700) == 0 || upgrade_file_error(up, "create", up->work_dir)) &&
 		   upgrade_write(up, upgrade_text(up, "%s/hba.conf", up->work_dir),
@@ -198,9 +198,9 @@ is_plan_possible(Upgrade *up)
 	if (up->plan == NULL)
 		return false;
 	if (up->new.major <= up->old.major)
-		return error_set(&up->error, "it already runs PostgreSQL %d", up->old.major);
+		return error_set(up->error, "it already runs PostgreSQL %d", up->old.major);
 	if (!upgrade_exists(up, up->new.bin_dir, "/pg_upgrade"))
-		return error_set(&up->error,
+		return error_set(up->error,
 						 "\"%s/pg_upgrade\" does not exist; install postgresql-%d and "
 						 "postgresql-%d-patroni-bgw, or pass --bin-dir",
 						 up->new.bin_dir, up->new.major, up->new.major);
@@ -228,13 +228,13 @@ upgrade_make_plan(Upgrade *up)
 	char data_dir[PATH_MAX];
 
 	if (upgrade_is_converted(up))
-		return error_set(&up->error,
+		return error_set(up->error,
 						 "the last upgrade is not finished; run \"patroni_ctl upgrade finish\"");
 	if (user == NULL || bin_dir == NULL || !upgrade_clean_up(up) ||
-		!path_beside(data_dir, up->agent.settings.data_dir, ""))
+		!path_beside(data_dir, up->agent->settings.data_dir, ""))
 		return false;
-	if (up->agent.settings.bin_dir[0] == '/')
-		bin_dir = up->agent.settings.bin_dir;
+	if (up->agent->settings.bin_dir[0] == '/')
+		bin_dir = up->agent->settings.bin_dir;
 	use_plan(up, upgrade_describe_plan(up, data_dir, bin_dir, user));
 	if (is_plan_possible(up) && write_json(up, data_dir, ROLLING_PLAN_SUFFIX, up->plan))
 		return make_work_directory(up);
@@ -284,12 +284,12 @@ upgrade_enable_old(Upgrade *up, bool is_enabled)
 	const char *disabled = upgrade_text(up, "%s.old", enabled);
 
 	if (is_enabled && upgrade_is_converted(up))
-		return error_set(&up->error, "it has already been converted to PostgreSQL %d",
+		return error_set(up->error, "it has already been converted to PostgreSQL %d",
 						 up->new.major);
 	if (upgrade_exists(up, enabled, "") != is_enabled &&
 		(is_enabled ? rename(disabled, enabled) : rename(enabled, disabled)) != 0)
 		return upgrade_file_error(up, "rename", is_enabled ? disabled : enabled);
-	return directory_sync(upgrade_parent(up, enabled), &up->error);
+	return directory_sync(upgrade_parent(up, enabled), up->error);
 }
 
 static int
@@ -371,7 +371,7 @@ upgrade_sync(Upgrade *up)
 	if (!file_system_can_sync(up->new.data_dir))
 		return upgrade_run(up, up->new.bin_dir,
 						   UPGRADE_WORDS("initdb", "--sync-only", "-D", up->new.data_dir));
-	ok = data_links_look(up->new.data_dir, &links, &up->error);
+	ok = data_links_look(up->new.data_dir, &links, up->error);
 	for (int i = 0; ok && i <= links.count; i++)
 		ok = upgrade_run(up, NULL,
 						 UPGRADE_WORDS("sync", "-f",
@@ -390,7 +390,7 @@ upgrade_prepare_clone(Upgrade *up, const UpgradeSide *side)
 	DataLinks links = { 0 };
 	DataLinks moved = { 0 };
 	bool ok = upgrade_remove_side(up, side) && (side == &up->old || upgrade_copy_config_dir(up)) &&
-			  data_links_look(other_side(up, side)->data_dir, &links, &up->error);
+			  data_links_look(other_side(up, side)->data_dir, &links, up->error);
 
 	for (int i = 0; ok && i < links.count; i++)
 	{
@@ -401,12 +401,12 @@ upgrade_prepare_clone(Upgrade *up, const UpgradeSide *side)
 
 		ok = target[0] == '\0' || ((mkdir(target, 0700) == 0 || errno == EEXIST ||
 									upgrade_file_error(up, "create", target)) &&
-								   data_links_set(&moved, link->name, target, false, &up->error));
+								   data_links_set(&moved, link->name, target, false, up->error));
 	}
-	ok = ok && data_links_remember(side->data_dir, &moved, &up->error);
+	ok = ok && data_links_remember(side->data_dir, &moved, up->error);
 	/* the other side keeps these files, so a failure loses nothing */
-	if (ok && !member_files_save_for(&up->agent.settings, side->data_dir, &up->error))
-		(void) upgrade_remark(up, KEY_OF(operation, notes), up->error.message);
+	if (ok && !member_files_save_for(&up->agent->settings, side->data_dir, up->error))
+		(void) upgrade_remark(up, KEY_OF(operation, notes), up->error->message);
 	data_links_free(&links);
 	data_links_free(&moved);
 	return ok;
@@ -451,7 +451,7 @@ is_configured(const Upgrade *up, const UpgradeSide *side)
 
 	config_problems_init(&ignored);
 	result =
-		local_config_read(&local, up->agent.ctl->path, environ, &ignored) &&
+		local_config_read(&local, up->agent->ctl->path, environ, &ignored) &&
 		strcmp(text_of(json_object_get(local_config_document(local), "postgresql"), "data_dir"),
 			   side->data_dir) == 0;
 	local_config_free(local);

@@ -77,13 +77,13 @@ upgrade_analyze_parents(Upgrade *up)
 	{
 		const char *database = text_of(json_array_get(tables, i), "database");
 		const char *sql = text_of(json_array_get(tables, i), "sql");
-		PGconn *conn = session_open_database(up->conn, database, &up->error);
+		PGconn *conn = session_open_database(up->conn, database, up->error);
 
 		ok = upgrade_tick(up) &&
 			 (upgrade_query(up, conn, sql, NULL) != NULL ||
 			  upgrade_remark(up, KEY_OF(operation, notes),
 							 upgrade_text(up, "in database \"%s\", repeat %s, which failed: %s",
-										  database, sql, up->error.message)));
+										  database, sql, up->error->message)));
 		PQfinish(conn);
 	}
 	json_decref(tables);

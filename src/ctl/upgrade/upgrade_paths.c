@@ -112,7 +112,7 @@ add_move(json_t *moves, const char *from, const char *to)
 static void
 choose_config_dir(Upgrade *up, UpgradeSide *old, UpgradeSide *new, json_t *moves)
 {
-	const Settings *settings = &up->agent.settings;
+	const Settings *settings = &up->agent->settings;
 	char path[PATH_MAX];
 	char pid_file[PATH_MAX];
 	const char *moved;
@@ -151,7 +151,7 @@ choose_wal_dir(Upgrade *up, UpgradeSide *old, UpgradeSide *new)
 		return upgrade_file_error(up, "resolve", link);
 	if (!S_ISLNK(status.st_mode))
 		return is_on_volume(up, link, old->data_dir) ||
-			   error_set(&up->error,
+			   error_set(up->error,
 						 "\"%s\" is a mount point; mount the volume elsewhere, and make pg_wal a "
 						 "symbolic link to it",
 						 link);
@@ -185,7 +185,7 @@ upgrade_describe_plan(Upgrade *up, const char *data_dir, const char *bin_dir, co
 		new.bin_dir = upgrade_text(up, "%s-%d", bin_dir, new.major);
 	new.data_dir = path_on_volume(up, data_dir, old.major, new.major);
 	if (new.data_dir == NULL)
-		error_set(&up->error,
+		error_set(up->error,
 				  "cannot create a directory beside \"%s\" on the same file system; move the data "
 				  "into a subdirectory of it",
 				  data_dir);
@@ -201,7 +201,7 @@ upgrade_describe_plan(Upgrade *up, const char *data_dir, const char *bin_dir, co
 					 KEY_OF(upgrade_plan, old), describe_side(&old), KEY_OF(upgrade_plan, new),
 					 describe_side(&new), KEY_OF(upgrade_plan, moves), moves);
 	if (plan == NULL)
-		error_set(&up->error, "the name of a directory is not valid UTF-8");
+		error_set(up->error, "the name of a directory is not valid UTF-8");
 	return plan;
 }
 
@@ -229,7 +229,7 @@ upgrade_describe_moves(Upgrade *up, const UpgradeSide *to)
 		json_array_append_new(paths, json_pack("[OO]", json_array_get(move, is_back),
 											   json_array_get(move, !is_back)));
 	}
-	add_move(wal, upgraded_waldir(up->agent.settings.document), upgrade_clone_wal_dir(up, to));
+	add_move(wal, upgraded_waldir(up->agent->settings.document), upgrade_clone_wal_dir(up, to));
 	add_move(wal, from->wal_dir, upgrade_clone_wal_dir(up, to));
 	return json_pack("{s:o, s:o}", "paths", paths, "waldir", wal);
 }
@@ -269,7 +269,7 @@ upgrade_copy_config_file(Upgrade *up, const char *from, const char *to)
 	/* the server accepts a key with mode 0640 only if root owns it */
 	if (status.st_uid != geteuid() && (status.st_mode & S_IROTH) == 0)
 		status.st_mode &= S_IRWXU;
-	ok = file_replace(to, content, length, status.st_mode & 0777, &up->error);
+	ok = file_replace(to, content, length, status.st_mode & 0777, up->error);
 	free(text);
 	return ok;
 }
@@ -283,7 +283,7 @@ make_directory(Upgrade *up, const char *path, mode_t mode)
 	return upgrade_exists(up, path, "") || (make_directory(up, parent, 0755) &&
 											((mkdir(path, mode) == 0 && chmod(path, mode) == 0) ||
 											 upgrade_file_error(up, "create", path)) &&
-											directory_sync(parent, &up->error));
+											directory_sync(parent, up->error));
 }
 
 static bool copy_directory(Upgrade *up, const char *from, const char *to);
@@ -326,7 +326,7 @@ copy_directory(Upgrade *up, const char *from, const char *to)
 		free(entries[i]);
 	}
 	free(entries);
-	return ok && directory_sync(to, &up->error);
+	return ok && directory_sync(to, up->error);
 }
 
 /* Create the new version's config_dir, if it has its own. */
@@ -345,10 +345,10 @@ upgrade_retire_config_dir(Upgrade *up)
 
 	if (up->old.config_dir[0] == '\0' || !upgrade_exists(up, path, ""))
 		return true;
-	if (removal_check_path(up->old.config_dir, up->agent.settings.config_dir, &up->error) !=
+	if (removal_check_path(up->old.config_dir, up->agent->settings.config_dir, up->error) !=
 		REMOVAL_SAFE)
-		return error_wrap(&up->error, "set config_dir to \"%s\"", up->new.config_dir);
+		return error_wrap(up->error, "set config_dir to \"%s\"", up->new.config_dir);
 	return (rename(path, upgrade_text(up, "%s.retired", path)) == 0 ||
 			upgrade_file_error(up, "rename", path)) &&
-		   directory_sync(up->old.config_dir, &up->error);
+		   directory_sync(up->old.config_dir, up->error);
 }

@@ -34,7 +34,7 @@ open_console(Upgrade *up, const PgBouncer *where)
 									   where->cacert[0] != '\0' ? "verify-full" : NULL,
 									   "sslrootcert", where->cacert) };
 
-	return session_open(&target, &up->error);
+	return session_open(&target, up->error);
 }
 
 /* The result of the command that was sent, which the caller frees; NULL if it is late. */
@@ -69,18 +69,18 @@ list_database(Upgrade *up, const PgBouncer *where, json_t *list)
 											  where->host, "port", where->port, "database",
 											  where->database));
 	if (console != NULL && column < 0)
-		error_set(&up->error, "SHOW DATABASES failed");
+		error_set(up->error, "SHOW DATABASES failed");
 	PQclear(result);
 	PQfinish(console);
-	return column >= 0 || error_wrap(&up->error, "could not query PgBouncer \"%s\"", where->name);
+	return column >= 0 || error_wrap(up->error, "could not query PgBouncer \"%s\"", where->name);
 }
 
 /* "list" may be NULL. */
 static bool
 list_databases(Upgrade *up, json_t *list)
 {
-	for (int i = 0; i < up->agent.settings.n_pgbouncers; i++)
-		if (!list_database(up, &up->agent.settings.pgbouncers[i], list))
+	for (int i = 0; i < up->agent->settings.n_pgbouncers; i++)
+		if (!list_database(up, &up->agent->settings.pgbouncers[i], list))
 			return false;
 	return true;
 }
@@ -117,7 +117,7 @@ send_pause(Upgrade *up, const PgBouncer *where)
 static bool
 pause_listed(Upgrade *up, const json_t *list)
 {
-	const Settings *settings = &up->agent.settings;
+	const Settings *settings = &up->agent->settings;
 	PGconn *consoles[SETTINGS_PGBOUNCERS_MAX] = { 0 };
 	int64_t until_ms;
 	bool ok = true;
@@ -178,8 +178,8 @@ upgrade_resume_pgbouncer(Upgrade *up)
 		return true;
 	key = json_pack("{s:s, s:O}", "paused_by", operation_leader(up->record), "paused", list);
 	ok = json_array_size(list) == 0 ||
-		 (key != NULL && agent_put_key(&up->agent, "pgbouncer", key)) ||
-		 error_set(&up->error, "could not write to the DCS");
+		 (key != NULL && agent_put_key(up->agent, "pgbouncer", key)) ||
+		 error_set(up->error, "could not write to the DCS");
 	json_decref(key);
 	return ok && upgrade_update(up, json_pack("{s:n, s:I}", KEY_OF(operation, pgbouncer),
 											  KEY_OF(operation, resumed_ms),

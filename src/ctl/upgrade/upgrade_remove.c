@@ -22,10 +22,10 @@
 static RemovalVerdict
 check_use(Upgrade *up, const char *path, const UpgradeSide *kept)
 {
-	RemovalVerdict verdict = removal_check(path, kept->data_dir, &up->error);
+	RemovalVerdict verdict = removal_check(path, kept->data_dir, up->error);
 
 	return verdict == REMOVAL_SAFE && upgrade_uses(up, kept)
-			   ? removal_check_path(path, up->agent.settings.config_dir, &up->error)
+			   ? removal_check_path(path, up->agent->settings.config_dir, up->error)
 			   : verdict;
 }
 
@@ -42,7 +42,7 @@ upgrade_remove(Upgrade *up, const char *path, const UpgradeSide *kept)
 		return true;
 	verdict = check_use(up, path, kept);
 	if (verdict == REMOVAL_IN_USE)
-		(void) upgrade_remark(up, KEY_OF(operation, notes), up->error.message);
+		(void) upgrade_remark(up, KEY_OF(operation, notes), up->error->message);
 	if (verdict != REMOVAL_SAFE)
 		return verdict == REMOVAL_IN_USE;
 	if (access(upgrade_text(up, "%s/", path), F_OK) != 0)
@@ -73,7 +73,7 @@ remove_wal(Upgrade *up, const UpgradeSide *side, const UpgradeSide *kept)
 {
 	if (side == &up->old && upgrade_has_nested_wal(up) &&
 		removal_check_path(upgrade_text(up, "%s/pg_wal", kept->data_dir), side->wal_dir,
-						   &up->error) == REMOVAL_SAFE)
+						   up->error) == REMOVAL_SAFE)
 		return remove_matches(up, upgrade_text(up, "%s/" WAL_ENTRIES, side->wal_dir), kept);
 	return upgrade_remove(up, side->wal_dir, kept);
 }
@@ -85,7 +85,7 @@ upgrade_remove_scratch(Upgrade *up)
 	const char *path = upgrade_text(up, "%s" UPGRADE_SCRATCH, up->work_dir);
 
 	return !upgrade_exists(up, path, "") ||
-		   (agent_stop_server(path, SIGQUIT, UPGRADE_STOP_MS, &up->error) &&
+		   (agent_stop_server(path, SIGQUIT, UPGRADE_STOP_MS, up->error) &&
 			upgrade_remove(up, path, &up->old));
 }
 
@@ -96,8 +96,8 @@ upgrade_remove_side(Upgrade *up, const UpgradeSide *side)
 	const UpgradeSide *kept = side == &up->old ? &up->new : &up->old;
 
 	/* the directory may have become a link to that of the running server */
-	if (removal_check_path(side->data_dir, kept->data_dir, &up->error) == REMOVAL_SAFE &&
-		!agent_stop_server(side->data_dir, SIGQUIT, UPGRADE_STOP_MS, &up->error))
+	if (removal_check_path(side->data_dir, kept->data_dir, up->error) == REMOVAL_SAFE &&
+		!agent_stop_server(side->data_dir, SIGQUIT, UPGRADE_STOP_MS, up->error))
 		return false;
 	return upgrade_remove_scratch(up) &&
 		   remove_matches(up,

@@ -4,13 +4,12 @@
  *      What patroni_ctl prints about the record of a major upgrade.
  *-------------------------------------------------------------------------
  */
-#include "ctl/upgrade/upgrade_report.h"
+#include "ctl/upgrade/upgrade.h"
 
 #include <string.h>
 
 #include "cluster/records/operation.h"
 #include "cluster/text.h"
-#include "ctl/upgrade/upgrade.h"
 
 static bool
 has_action(const json_t *record, const char *action)
@@ -22,8 +21,8 @@ has_action(const json_t *record, const char *action)
  * The message of the next phase that has begun after the first *n_seen, which is advanced; NULL if
  * there is none.  A phase can be too short for a client to see it as the current one.
  */
-const char *
-upgrade_next_message(const json_t *record, size_t *n_seen)
+static const char *
+next_message(const json_t *record, size_t *n_seen)
 {
 	size_t position = 0;
 	const char *name;
@@ -54,8 +53,8 @@ action_name(const json_t *record)
 }
 
 /* Print why the operation has failed, or that it was canceled.  Returns the exit code. */
-int
-upgrade_report_failure(const json_t *record)
+static int
+report_failure(const json_t *record)
 {
 	const char *name = action_name(record);
 	const char *message = operation_message(record);
@@ -74,3 +73,9 @@ upgrade_report_failure(const json_t *record)
 					  "since the upgrade. ");
 	return CTL_EXIT_ERROR;
 }
+
+const OperationWords upgrade_words = {
+	.operation = "upgrade",
+	.next_message = next_message,
+	.report_failure = report_failure,
+};

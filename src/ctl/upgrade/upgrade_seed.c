@@ -172,7 +172,7 @@ version_directory(Upgrade *up, const UpgradeSide *side, const char *tablespace)
 		found.gl_pathc == 1)
 		path = upgrade_text(up, "%s", found.gl_pathv[0] + strlen(side->data_dir) + 1);
 	else
-		error_set(&up->error, "\"%s\" does not have exactly one directory for PostgreSQL %d",
+		error_set(up->error, "\"%s\" does not have exactly one directory for PostgreSQL %d",
 				  tablespace, side->major);
 	globfree(&found);
 	return path;

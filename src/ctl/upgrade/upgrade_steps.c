@@ -30,7 +30,7 @@
 #include "cluster/records/operation.h"
 #include "cluster/records/upgrade_plan.h"
 #include "cluster/text.h"
-#include "ctl/site/site_operation.h"
+#include "ctl/order/site_operation.h"
 #include "postgres/marks/advanced_slots.h"
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
@@ -48,14 +48,14 @@ result_of(bool ok)
 static StepResult
 waits(Upgrade *up, const char *reason)
 {
-	error_set(&up->error, "%s", reason);
+	error_set(up->error, "%s", reason);
 	return STEP_WAITS;
 }
 
 static StepResult
 fails(Upgrade *up, const char *reason)
 {
-	error_set(&up->error, "%s", reason);
+	error_set(up->error, "%s", reason);
 	return STEP_FAILED;
 }
 
@@ -68,13 +68,13 @@ written(Upgrade *up, bool ok)
 static const ClusterView *
 view_of(const Upgrade *up)
 {
-	return store_view(up->agent.store);
+	return store_view(up->agent->store);
 }
 
 static bool
 leads(const Upgrade *up)
 {
-	return cluster_is_leader(view_of(up), up->agent.settings.name);
+	return cluster_is_leader(view_of(up), up->agent->settings.name);
 }
 
 static bool
@@ -87,7 +87,7 @@ has_begun(const Upgrade *up, const char *phase)
 static json_t *
 read_key(Upgrade *up, const char *name)
 {
-	json_t *value = agent_get_key(up->agent.store, name);
+	json_t *value = agent_get_key(up->agent->store, name);
 
 	return json_array_append_new(up->texts, value) == 0 ? value : NULL;
 }
@@ -96,7 +96,7 @@ read_key(Upgrade *up, const char *name)
 static const json_t *
 read_upgraded(Upgrade *up)
 {
-	return up->site != NULL ? up->record : read_key(up, UPGRADE_KEY);
+	return up->follower.context != NULL ? up->record : read_key(up, UPGRADE_KEY);
 }
 
 /* Wait until the query returns true on this member. */
@@ -116,9 +116,9 @@ await_service(Upgrade *up)
 {
 	PostmasterFile file;
 
-	if (agent_is_paused(&up->agent))
-		agent_request_start(&up->agent);
-	if (!postmaster_file_read(up->agent.settings.data_dir, &file) ||
+	if (agent_is_paused(up->agent))
+		agent_request_start(up->agent);
+	if (!postmaster_file_read(up->agent->settings.data_dir, &file) ||
 		strcmp(file.status, "ready") != 0)
 		return waits(up, "PostgreSQL has not started; see the member's log");
 	if (leads(up))
@@ -141,7 +141,7 @@ pause_cluster(void *context)
 {
 	Upgrade *up = context;
 
-	if (!agent_set_pause(&up->agent, true) || !agent_all_paused(&up->agent))
+	if (!agent_set_pause(up->agent, true) || !agent_all_paused(up->agent))
 		return waits(up, "not all members have seen the pause");
 	return STEP_DONE;
 }
@@ -185,7 +185,7 @@ prepare_standby(void *context)
 static const char *
 advanced_slots_path(Upgrade *up)
 {
-	return upgrade_text(up, "%s/" ADVANCED_SLOTS_FILE, up->agent.settings.data_dir);
+	return upgrade_text(up, "%s/" ADVANCED_SLOTS_FILE, up->agent->settings.data_dir);
 }
 
 static bool
@@ -193,7 +193,7 @@ allow_advancing_slots(Upgrade *up)
 {
 	int fd;
 
-	(void) mkdir(upgrade_text(up, "%s/" ADVANCED_SLOTS_DIRECTORY, up->agent.settings.data_dir),
+	(void) mkdir(upgrade_text(up, "%s/" ADVANCED_SLOTS_DIRECTORY, up->agent->settings.data_dir),
 				 0750);
 	fd = open(advanced_slots_path(up), O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
 	return (fd >= 0 && close(fd) == 0) || upgrade_file_error(up, "create", advanced_slots_path(up));
@@ -237,12 +237,12 @@ stop_primary(void *context)
 		operation_consumers(up->record)[0] != '\0')
 		return waits(up,
 					 upgrade_text(up, "%s; it may be waiting for the consumers of the slots: %s",
-								  up->error.message, operation_consumers(up->record)));
+								  up->error->message, operation_consumers(up->record)));
 	if (result != STEP_DONE)
 		return result;
 	if (!report_advanced_slots(up))
 		return written(up, false);
-	if (!control_file_load(up->old.data_dir, &control, &up->error))
+	if (!control_file_load(up->old.data_dir, &control, up->error))
 		return STEP_FAILED;
 	if (control.state != HA_CONTROL_SHUTDOWNED)
 		return fails(up, "the primary was not shut down cleanly");
@@ -291,9 +291,9 @@ save_seed(void *context)
 	if (!up->has_upgraded)
 		return fails(up, "the upgrade was interrupted");
 	return result_of(
-		control_file_load(up->new.data_dir, &control, &up->error) &&
+		control_file_load(up->new.data_dir, &control, up->error) &&
 		wal_path(first_wal, ".", control.checkpoint_timeline, control.checkpoint_lsn, &control,
-				 &up->error) &&
+				 up->error) &&
 		upgrade_save_seed(up, &digest) && upgrade_copy_own_files(up, &up->new) &&
 		upgrade_sync(up) &&
 		upgrade_update(up, json_pack("{s:s, s:s, s:s, s:i}", KEY_OF(operation, seed), digest,
@@ -310,12 +310,12 @@ is_at_shutdown(Upgrade *up, const json_t *record)
 	Lsn lsn = operation_checkpoint(record);
 	ControlFile control;
 
-	if (!upgrade_enable_old(up, true) || !control_file_load(up->old.data_dir, &control, &up->error))
+	if (!upgrade_enable_old(up, true) || !control_file_load(up->old.data_dir, &control, up->error))
 		return false;
 	return (control.state == HA_CONTROL_SHUTDOWNED_IN_RECOVERY && control.checkpoint_lsn == lsn &&
 			strcmp(upgrade_text(up, "%" PRIu64, control.system_identifier),
 				   operation_old_identifier(record)) == 0) ||
-		   error_set(&up->error,
+		   error_set(up->error,
 					 "the standby was not shut down cleanly at the primary's checkpoint %X/%X",
 					 LSN_ARGS(lsn));
 }
@@ -336,10 +336,10 @@ bool
 upgrade_patch_config(Upgrade *up, const json_t *change)
 {
 	char *patch = json_dumps(change, 0);
-	char *text = patch != NULL ? dynamic_patch(view_of(up)->config_json, patch, &up->error) : NULL;
+	char *text = patch != NULL ? dynamic_patch(view_of(up)->config_json, patch, up->error) : NULL;
 	json_t *config = text != NULL ? json_loads(text, 0, NULL) : NULL;
 	bool ok = config != NULL && (json_equal(config, read_key(up, "config")) ||
-								 agent_put_key(&up->agent, "config", config));
+								 agent_put_key(up->agent, "config", config));
 
 	json_decref(config);
 	free(text);
@@ -363,7 +363,7 @@ retain_slots(Upgrade *up)
 	}
 	/* adopt_identifier() has left the names of the users' slots there */
 	(void) json_object_update_missing(status, read_key(up, "status"));
-	ok = agent_put_key(&up->agent, "status", status);
+	ok = agent_put_key(up->agent, "status", status);
 	json_decref(status);
 	return ok;
 }
@@ -371,10 +371,10 @@ retain_slots(Upgrade *up)
 static bool
 adopt(Upgrade *up, const char *identifier)
 {
-	return agent_put_key(&up->agent, UPGRADE_KEY, up->record) &&
+	return agent_put_key(up->agent, UPGRADE_KEY, up->record) &&
 		   upgrade_patch_config(up, operation_config_patch(up->record)) &&
-		   agent_put_key(&up->agent, "failsafe", NULL) &&
-		   adopt_identifier(up->agent.store, identifier);
+		   agent_put_key(up->agent, "failsafe", NULL) &&
+		   adopt_identifier(up->agent->store, identifier);
 }
 
 static StepResult
@@ -391,13 +391,13 @@ awaits_standbys(const Upgrade *up)
 	const char *name;
 	json_t *report;
 
-	if (up->agent.settings.synchronous_mode == SYNC_MODE_OFF || upgrade_is_overdue(up))
+	if (up->agent->settings.synchronous_mode == SYNC_MODE_OFF || upgrade_is_overdue(up))
 		return false;
 	json_object_foreach(operation_reports(up->record), name, report)
 	{
 		const Member *member = cluster_find_member(view_of(up), name);
 
-		if (strcmp(name, up->agent.settings.name) != 0 &&
+		if (strcmp(name, up->agent->settings.name) != 0 &&
 			strcmp(name, operation_keep(up->record)) != 0 &&
 			json_object_get(operation_cloned(up->record), name) == NULL &&
 			(member == NULL || !(member->tags.nosync || member->tags.nofailover)))
@@ -414,7 +414,7 @@ awaits_standbys(const Upgrade *up)
 static bool
 resume_would_close_fence(const Upgrade *up)
 {
-	const Settings *settings = &up->agent.settings;
+	const Settings *settings = &up->agent->settings;
 	const ClusterView *view = view_of(up);
 
 	return strcmp(view->status.paused_leader, settings->name) != 0 ||
@@ -428,13 +428,13 @@ start_primary(void *context)
 	Upgrade *up = context;
 	StepResult result;
 
-	if (agent_is_held(&up->agent))
+	if (agent_is_held(up->agent))
 		return upgrade_switch(up, &up->new);
 	result = await_service(up);
 	if (result == STEP_DONE)
 		result = site_step_confirm(&up->loop);
-	if (result == STEP_DONE && leads(up) && agent_is_paused(&up->agent) &&
-		!upgrade_is_overdue(up) && resume_would_close_fence(up))
+	if (result == STEP_DONE && leads(up) && agent_is_paused(up->agent) && !upgrade_is_overdue(up) &&
+		resume_would_close_fence(up))
 		return waits(up, "the primary has not confirmed the leader lock and its synchronous state");
 	if (result == STEP_DONE && awaits_standbys(up))
 		result = await(up,
@@ -452,7 +452,7 @@ link_standby(Upgrade *up, PGconn *leader, const json_t *upgraded)
 {
 	if (upgrade_query(up, leader, "SELECT pg_catalog.pg_read_binary_file($1, 0, 1, false)",
 					  operation_first_wal(upgraded)) == NULL)
-		return error_wrap(&up->error, "the leader does not have all WAL since the upgrade");
+		return error_wrap(up->error, "the leader does not have all WAL since the upgrade");
 	return is_at_shutdown(up, upgraded) && upgrade_remove_side(up, &up->new) &&
 		   upgrade_apply_seed(up, leader, operation_seed(upgraded)) &&
 		   upgrade_copy_own_files(up, &up->new) &&
@@ -485,9 +485,9 @@ convert_standby(Upgrade *up)
 	{
 		(void) upgrade_remark(
 			up, KEY_OF(operation, notes),
-			upgrade_text(up, "it is cloned instead of converted: %s", up->error.message));
+			upgrade_text(up, "it is cloned instead of converted: %s", up->error->message));
 		(void) upgrade_update(
-			up, json_pack("{s:{s:b}}", KEY_OF(operation, cloned), up->agent.settings.name, true));
+			up, json_pack("{s:{s:b}}", KEY_OF(operation, cloned), up->agent->settings.name, true));
 	}
 	return is_linked || upgrade_prepare_clone(up, &up->new) ? upgrade_switch(up, &up->new)
 															: STEP_FAILED;
@@ -500,7 +500,7 @@ start_standby(void *context)
 
 	if (upgrade_is_named(up, up->record, KEY_OF(operation, keep)))
 		return STEP_DONE;
-	if (agent_is_held(&up->agent))
+	if (agent_is_held(up->agent))
 		return convert_standby(up);
 	/* a clone begins when the cluster is resumed */
 	if (!upgrade_exists(up, up->new.data_dir, "/PG_VERSION"))
@@ -508,7 +508,7 @@ start_standby(void *context)
 	if (view_of(up)->has_leader)
 		return await_service(up);
 	if (upgrade_is_overdue(up))
-		agent_request_start(&up->agent);
+		agent_request_start(up->agent);
 	return waits(up, "the cluster has no leader");
 }
 
@@ -517,7 +517,7 @@ resume_cluster(void *context)
 {
 	Upgrade *up = context;
 
-	if (agent_set_pause(&up->agent, false) && upgrade_resume_pgbouncer(up))
+	if (agent_set_pause(up->agent, false) && upgrade_resume_pgbouncer(up))
 		return STEP_DONE;
 	up->loop.phase_ms = clock_now_ms(); /* it must not stay paused after an outage of the DCS */
 	return written(up, false);
@@ -537,7 +537,7 @@ analyze(void *context)
 					UPGRADE_WORDS("vacuumdb", "--all", "--analyze-in-stages", "--jobs=2",
 								  up->new.major >= 18 ? "--missing-stats-only" : "")))
 		return result_of(upgrade_analyze_parents(up));
-	return result_of(error_wrap(&up->error, "%s", hint));
+	return result_of(error_wrap(up->error, "%s", hint));
 }
 
 /* Once the new primary has run, a failover is possible.  Returns true if the record is behind. */
@@ -560,7 +560,7 @@ static bool
 stop_temporary_server(Upgrade *up)
 {
 	return !agent_server_runs(up->new.data_dir) ||
-		   agent_stop_server(up->new.data_dir, SIGQUIT, UPGRADE_STOP_MS, &up->error);
+		   agent_stop_server(up->new.data_dir, SIGQUIT, UPGRADE_STOP_MS, up->error);
 }
 
 /* Release a held member on the old version. */
@@ -568,12 +568,12 @@ static StepResult
 return_to_old(Upgrade *up)
 {
 	if (upgrade_is_converted(up))
-		return agent_stop_server(up->new.data_dir, SIGINT, UPGRADE_STOP_MS, &up->error) &&
+		return agent_stop_server(up->new.data_dir, SIGINT, UPGRADE_STOP_MS, up->error) &&
 					   (upgrade_exists(up, up->old.data_dir, "/global/pg_control") ||
 						upgrade_prepare_clone(up, &up->old))
 				   ? upgrade_switch(up, &up->old)
 				   : STEP_FAILED;
-	if (!agent_stop_server(up->old.data_dir, SIGINT, UPGRADE_STOP_MS, &up->error) ||
+	if (!agent_stop_server(up->old.data_dir, SIGINT, UPGRADE_STOP_MS, up->error) ||
 		!upgrade_remove_side(up, &up->new) || !upgrade_enable_old(up, true))
 		return STEP_FAILED;
 	upgrade_citus_revert(up);
@@ -623,14 +623,14 @@ has_paused_cluster(const Upgrade *up)
 static bool
 end_shutdown(Upgrade *up)
 {
-	const char *directory = up->agent.settings.data_dir;
+	const char *directory = up->agent->settings.data_dir;
 	PostmasterFile file;
 
 	if (!agent_server_runs(directory) || !postmaster_file_read(directory, &file) ||
 		strcmp(file.status, "stopping") != 0)
 		return true;
 	return clock_now_ms() - up->loop.phase_ms > operation_step_timeout_ms(up->record) / 2 &&
-		   agent_stop_server(directory, SIGQUIT, 1000, &up->error);
+		   agent_stop_server(directory, SIGQUIT, 1000, up->error);
 }
 
 static StepResult
@@ -644,13 +644,13 @@ undo(void *context)
 		return STEP_WAITS;
 	if (!report_advanced_slots(up))
 		return written(up, false);
-	if (agent_is_held(&up->agent))
+	if (agent_is_held(up->agent))
 		return upgrade_catch_up(up);
 	if (has_paused_cluster(up) && !end_shutdown(up))
 		return waits(up, "PostgreSQL does not stop");
 	if (upgrade_plan_id_is(up->plan, operation_id(up->record)) && !upgrade_clean_up(up))
 		return STEP_FAILED;
-	if (!has_paused_cluster(up) || !agent_is_paused(&up->agent))
+	if (!has_paused_cluster(up) || !agent_is_paused(up->agent))
 		return STEP_DONE;
 	/* the HA loop starts the others after the resume, and repairs them if necessary */
 	return was_primary && (leads(up) || !view_of(up)->has_leader) ? await_service(up) : STEP_DONE;
@@ -667,7 +667,7 @@ undo_pause(void *context)
 	if (operation_primary_is_held(up->record) &&
 		strcmp(view_of(up)->status.paused_leader, operation_primary(up->record)) == 0 &&
 		json_object_del(status, "paused_leader") == 0 &&
-		!agent_put_key(&up->agent, "status", status))
+		!agent_put_key(up->agent, "status", status))
 		return written(up, false);
 	result = has_paused_cluster(up) ? resume_cluster(up) : STEP_DONE;
 	return result == STEP_DONE && upgrade_is_named(up, up->record, KEY_OF(operation, primary))
@@ -680,7 +680,7 @@ check_kept(void *context)
 {
 	Upgrade *up = context;
 
-	if (up->plan == NULL || !agent_is_held(&up->agent))
+	if (up->plan == NULL || !agent_is_held(up->agent))
 		return fails(up, "it is not stopped on the old version");
 	return result_of(is_at_shutdown(up, up->record) && stop_temporary_server(up) &&
 					 upgrade_rehearse_old(up));
@@ -694,7 +694,7 @@ check_plan(void *context)
 	if (up->plan == NULL)
 		return fails(up, "it has no directories for the old version; remove the member first");
 	return result_of(upgrade_run(up, up->old.bin_dir, UPGRADE_WORDS("postgres", "--version")) ||
-					 error_wrap(&up->error, "install PostgreSQL %d again", up->old.major));
+					 error_wrap(up->error, "install PostgreSQL %d again", up->old.major));
 }
 
 static StepResult
@@ -760,7 +760,7 @@ remove_outdated_copies(Upgrade *up)
 				 upgrade_file_error(up, "rename", path);
 	}
 	globfree(&found);
-	return ok && directory_sync(slots, &up->error);
+	return ok && directory_sync(slots, up->error);
 }
 
 static StepResult
@@ -772,18 +772,17 @@ adopt_old(void *context)
 	if (!remove_outdated_copies(up))
 		return STEP_WAITS;
 	return written(up, adopt(up, operation_old_identifier(up->record)) &&
-						   agent_put_key(&up->agent, "voters", NULL) &&
-						   agent_set_pause(&up->agent, false));
+						   agent_put_key(up->agent, "voters", NULL) &&
+						   agent_set_pause(up->agent, false));
 }
 
 static StepResult
 promote_kept(void *context)
 {
 	Upgrade *up = context;
-	StepResult result =
-		agent_is_held(&up->agent) ? return_to_old(up) : site_step_confirm(&up->loop);
+	StepResult result = agent_is_held(up->agent) ? return_to_old(up) : site_step_confirm(&up->loop);
 
-	if (result == STEP_DONE && !operation_has_site_is_lost(up->agent.record))
+	if (result == STEP_DONE && !operation_has_site_is_lost(up->agent->record))
 		result = await_service(up);
 	return result == STEP_DONE ? resume_cluster(up) : result;
 }
@@ -793,7 +792,7 @@ rejoin_old(void *context)
 {
 	Upgrade *up = context;
 
-	return agent_is_held(&up->agent) ? return_to_old(up) : STEP_DONE;
+	return agent_is_held(up->agent) ? return_to_old(up) : STEP_DONE;
 }
 
 /* --- finishing --- */
@@ -803,7 +802,7 @@ await_member(void *context)
 {
 	Upgrade *up = context;
 
-	if (agent_is_held(&up->agent))
+	if (agent_is_held(up->agent))
 	{
 		StepResult result = upgrade_catch_up(up);
 
@@ -811,7 +810,7 @@ await_member(void *context)
 			return convert_standby(up);
 		return result == STEP_FAILED ? STEP_WAITS : result;
 	}
-	if (data_mark_is_locked(up->agent.settings.data_dir))
+	if (data_mark_is_locked(up->agent->settings.data_dir))
 		up->loop.phase_ms = clock_now_ms(); /* a clone takes as long as it takes */
 	return await_service(up);
 }
@@ -830,7 +829,7 @@ forget_upgrade(void *context)
 	Upgrade *up = context;
 
 	return written(up, json_object_size(operation_problems(up->record)) > 0 ||
-						   agent_put_key(&up->agent, UPGRADE_KEY, NULL));
+						   agent_put_key(up->agent, UPGRADE_KEY, NULL));
 }
 
 /* In the phases "back-*", the record's leader is the standby that was kept. */

@@ -24,7 +24,6 @@
 #include "cluster/records/upgrade_plan.h"
 #include "ctl/local_server.h"
 #include "ctl/scratch_server.h"
-#include "ctl/site/site_operation.h"
 #include "postgres/postgres_files.h"
 #include "postgres/program.h"
 #include "postgres/session.h"
@@ -78,7 +77,7 @@ start(Upgrade *up, const char *program, const char *const *words, int output)
 	for (words++; *words != NULL && count < OPTION_WORDS_MAX - 1; words++)
 		if (**words != '\0')
 			arguments[count++] = *words;
-	return program_start(&tool, &up->error);
+	return program_start(&tool, up->error);
 }
 
 /* Log all of the output, and return its last lines as one. */
@@ -120,7 +119,7 @@ upgrade_run(Upgrade *up, const char *directory, const char *const *words)
 		usleep(POLL_MS * 1000);
 	}
 	if (pid > 0 && status != 0)
-		error_set(&up->error, "%s failed:%s", words[0], report_output(up, output));
+		error_set(up->error, "%s failed:%s", words[0], report_output(up, output));
 	if (output >= 0)
 		close(output);
 	return status == 0;
@@ -146,7 +145,7 @@ may_wait(void *context, const char *text)
 
 /*
  * Start a temporary server with options that are separated by spaces, and wait until it accepts
- * connections.  It replaces the previous one.  False: see up->error.
+ * connections.  It replaces the previous one.  False: see up->error->
  */
 bool
 upgrade_start_server(Upgrade *up, const UpgradeSide *side, const char *options)
@@ -158,7 +157,7 @@ upgrade_start_server(Upgrade *up, const UpgradeSide *side, const char *options)
 	for (int count = 0; *(options += strspn(options, " ")) != '\0'; count++)
 	{
 		if (count == OPTION_WORDS_MAX - 1)
-			return error_set(&up->error, "too many options for the server");
+			return error_set(up->error, "too many options for the server");
 		words[count] = upgrade_text(up, "%.*s", (int) strcspn(options, " "), options);
 		options += strlen(words[count]);
 	}
@@ -171,10 +170,10 @@ upgrade_start_server(Upgrade *up, const UpgradeSide *side, const char *options)
 							  .log_fd = memfd_create("log", MFD_CLOEXEC),
 							  .progress = may_wait,
 							  .context = &waiting };
-	if (!scratch_start(&server, words, &up->error))
+	if (!scratch_start(&server, words, up->error))
 		return false;
-	return scratch_wait(&server, &up->error) ||
-		   error_set(&up->error, "postgres %s:%s",
+	return scratch_wait(&server, up->error) ||
+		   error_set(up->error, "postgres %s:%s",
 					 server.pid != 0 ? "did not start in time" : "failed",
 					 report_output(up, server.log_fd));
 }
@@ -186,7 +185,7 @@ upgrade_initdb(Upgrade *up, const UpgradeSide *side)
 	const char *no_checksums = side->major >= 18 ? "--no-data-checksums" : "";
 	ControlFile control;
 
-	return control_file_load(up->old.data_dir, &control, &up->error) &&
+	return control_file_load(up->old.data_dir, &control, up->error) &&
 
 		   upgrade_run(
 			   up, side->bin_dir,
@@ -235,12 +234,12 @@ mention_full_disk(Upgrade *up, const char *reports)
 	glob_t logs = { 0 };
 
 	(void) glob(upgrade_text(up, "%s/*/log/*.log", reports), 0, NULL, &logs);
-	for (size_t i = 0; i < logs.gl_pathc && strstr(up->error.message, full) == NULL; i++)
+	for (size_t i = 0; i < logs.gl_pathc && strstr(up->error->message, full) == NULL; i++)
 	{
 		char *text = file_read(logs.gl_pathv[i], LOG_READ_MAX, NULL);
 
 		if (text != NULL && strstr(text, full) != NULL)
-			error_wrap(&up->error, "%s reports \"%s\"", strrchr(logs.gl_pathv[i], '/') + 1, full);
+			error_wrap(up->error, "%s reports \"%s\"", strrchr(logs.gl_pathv[i], '/') + 1, full);
 		free(text);
 	}
 	globfree(&logs);
@@ -249,12 +248,12 @@ mention_full_disk(Upgrade *up, const char *reports)
 static void
 replace_in_error(Upgrade *up, const char *from, const char *to)
 {
-	const char *rest = up->error.message;
+	const char *rest = up->error->message;
 	const char *done = "";
 
 	for (const char *at; (at = strstr(rest, from)) != NULL; rest = at + strlen(from))
 		done = upgrade_text(up, "%s%.*s%s", done, (int) (at - rest), rest, to);
-	error_set(&up->error, "%s", upgrade_text(up, "%s%s", done, rest));
+	error_set(up->error, "%s", upgrade_text(up, "%s%s", done, rest));
 }
 
 /* The reports of a failed pg_upgrade would be removed with the new data directory. */
@@ -270,7 +269,7 @@ keep_reports(Upgrade *up)
 		replace_in_error(up, reports, kept);
 	mention_full_disk(up, is_kept ? kept : reports);
 	if (is_kept)
-		error_wrap(&up->error, "see the files in \"%s\"", kept);
+		error_wrap(up->error, "see the files in \"%s\"", kept);
 }
 
 /* Run pg_upgrade --link, or only its check against the running server.  Flushes nothing. */
@@ -300,7 +299,7 @@ upgrade_connect(Upgrade *up)
 	if (PQstatus(up->conn) != CONNECTION_OK)
 	{
 		PQfinish(up->conn);
-		up->conn = local_server_connect(&up->agent.settings, &up->error);
+		up->conn = local_server_connect(&up->agent->settings, up->error);
 	}
 	return up->conn;
 }
@@ -309,21 +308,21 @@ upgrade_connect(Upgrade *up)
 PGconn *
 upgrade_connect_leader(Upgrade *up)
 {
-	const Settings *settings = &up->agent.settings;
+	const Settings *settings = &up->agent->settings;
 	const Credentials *user = settings->rewind.exists ? &settings->rewind : &settings->superuser;
-	const ClusterView *view = store_view(up->agent.store);
+	const ClusterView *view = store_view(up->agent->store);
 	const Member *leader = view->has_leader ? cluster_find_member(view, view->leader) : NULL;
-	const char *url = site_agent_source(up->site);
+	const char *url = up->follower.source[0] != '\0' ? up->follower.source : NULL;
 	char conninfo[CONNINFO_MAX];
 	PGconn *conn = NULL;
 
 	if (url == NULL && leader != NULL)
 		url = leader->conn_url;
 	if (url == NULL)
-		error_set(&up->error, "the cluster has no leader");
-	else if (conninfo_for_tool(settings, user, url, NULL, conninfo, sizeof(conninfo), &up->error))
+		error_set(up->error, "the cluster has no leader");
+	else if (conninfo_for_tool(settings, user, url, NULL, conninfo, sizeof(conninfo), up->error))
 		conn = session_open(&(SessionTarget){ .conninfo = conninfo, .password = user->password },
-							&up->error);
+							up->error);
 	return conn;
 }
 
@@ -351,6 +350,6 @@ upgrade_query(Upgrade *up, PGconn *conn, const char *sql, const char *parameter)
 		PQclear(result);
 	}
 	if (value == NULL)
-		(void) session_error(conn, &up->error);
+		(void) session_error(conn, up->error);
 	return value;
 }

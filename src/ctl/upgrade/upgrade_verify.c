@@ -41,14 +41,14 @@ static bool
 start_server(Upgrade *up, const UpgradeSide *side, const char *options)
 {
 	return upgrade_start_server(up, side, upgrade_text(up, "-p " UPGRADE_PORT " %s", options)) ||
-		   error_wrap(&up->error, "PostgreSQL %d does not start with this configuration",
+		   error_wrap(up->error, "PostgreSQL %d does not start with this configuration",
 					  side->major);
 }
 
 static bool
 stop_server(Upgrade *up, const UpgradeSide *side)
 {
-	return agent_stop_server(side->data_dir, SIGINT, UPGRADE_STOP_MS, &up->error);
+	return agent_stop_server(side->data_dir, SIGINT, UPGRADE_STOP_MS, up->error);
 }
 
 /*
@@ -69,7 +69,7 @@ upgrade_open_server(Upgrade *up, const UpgradeSide *side, const char *options, c
 					  upgrade_text(up, "%s %s %s", upgrade_server_options(up, side), options,
 								   side->major >= 17 ? "-c event_triggers=off" : "")))
 		return NULL;
-	return session_open(&target, &up->error);
+	return session_open(&target, up->error);
 }
 
 /* The same in binary upgrade mode, for a directory that need not survive a crash. */
@@ -93,8 +93,8 @@ try_configuration(Upgrade *up, const UpgradeSide *side)
 {
 	char conf[PATH_MAX];
 
-	if (!conf_path(&up->agent.settings, conf, sizeof(conf)))
-		return error_set(&up->error, "config_dir is too long");
+	if (!conf_path(&up->agent->settings, conf, sizeof(conf)))
+		return error_set(up->error, "config_dir is too long");
 	if (!upgrade_copy_own_files(up, side))
 		return false;
 	(void) unlink(upgrade_text(up, "%s/standby.signal", side->data_dir));
@@ -119,11 +119,11 @@ write_standby_files(Upgrade *up, Settings *settings, ConfigProblems *problems)
 	json_t *document = settings_for_role(settings, ROLE_REPLICA);
 
 	if (document == NULL)
-		return error_set(&up->error, "out of memory");
+		return error_set(up->error, "out of memory");
 	json_decref(settings->document);
 	settings->document = document;
 	describe_now(settings);
-	return conf_write_all(settings, up->old.major * 10000, NULL, NULL, true, problems, &up->error);
+	return conf_write_all(settings, up->old.major * 10000, NULL, NULL, true, problems, up->error);
 }
 
 /* Write the files as the supervisor will.  Those of a held member date from the upgrade. */
@@ -132,7 +132,7 @@ write_present_configuration(Upgrade *up)
 {
 	ConfigProblems problems;
 	LocalConfig *local = NULL;
-	const char *config = store_view(up->agent.store)->config_json;
+	const char *config = store_view(up->agent->store)->config_json;
 	char *dynamic;
 	Settings settings;
 	bool ok;
@@ -141,11 +141,11 @@ write_present_configuration(Upgrade *up)
 	config_problems_init(&problems);
 	dynamic = config != NULL ? dynamic_usable(config, NULL, &problems) : NULL;
 	config_problems_free(&problems);
-	ok = ((local_config_read(&local, up->agent.ctl->path, environ, &problems) &&
+	ok = ((local_config_read(&local, up->agent->ctl->path, environ, &problems) &&
 		   settings_merge(&settings, local, dynamic, &problems)) ||
-		  error_set(&up->error, "its configuration is invalid; see \"patroni_ctl check\"")) &&
-		 (strcmp(settings.data_dir, up->agent.settings.data_dir) == 0 ||
-		  error_set(&up->error, "set data_dir to \"%s\" again", up->agent.settings.data_dir)) &&
+		  error_set(up->error, "its configuration is invalid; see \"patroni_ctl check\"")) &&
+		 (strcmp(settings.data_dir, up->agent->settings.data_dir) == 0 ||
+		  error_set(up->error, "set data_dir to \"%s\" again", up->agent->settings.data_dir)) &&
 		 write_standby_files(up, &settings, &problems);
 	free(dynamic);
 	local_config_free(local);
@@ -198,7 +198,7 @@ read_sample(Upgrade *up, PGconn *conn)
 
 		ok = PQresultStatus(result) == PGRES_TUPLES_OK ||
 			 (code != NULL && strstr(CONCURRENCY_ERRORS, code) != NULL) ||
-			 session_error(conn, &up->error);
+			 session_error(conn, up->error);
 		PQclear(result);
 	}
 	json_decref(statements);
@@ -212,15 +212,15 @@ upgrade_verify_databases(Upgrade *up, PGconn *server, bool reads_pages)
 	const char *text = upgrade_query(up, server, UPGRADE_DATABASES_SQL, NULL);
 	json_t *names = text != NULL ? json_loads(text, 0, NULL) : NULL;
 	bool ok =
-		names != NULL || (text != NULL && error_set(&up->error, "could not list the databases"));
+		names != NULL || (text != NULL && error_set(up->error, "could not list the databases"));
 
 	for (size_t i = 0; ok && i < json_array_size(names); i++)
 	{
 		const char *name = json_string_value(json_array_get(names, i));
-		PGconn *conn = session_open_database(server, name, &up->error);
+		PGconn *conn = session_open_database(server, name, up->error);
 
 		ok = (conn != NULL && upgrade_tick(up) && (!reads_pages || read_sample(up, conn))) ||
-			 error_wrap(&up->error, "database \"%s\" cannot be used on PostgreSQL %d", name,
+			 error_wrap(up->error, "database \"%s\" cannot be used on PostgreSQL %d", name,
 						PQserverVersion(server) / 10000);
 		PQfinish(conn);
 	}
@@ -241,9 +241,9 @@ upgrade_verify_primary(Upgrade *up)
 
 	PQfinish(conn);
 	return ok && stop_server(up, &up->new) &&
-		   control_file_load(up->new.data_dir, &control, &up->error) &&
+		   control_file_load(up->new.data_dir, &control, up->error) &&
 		   (control.state == HA_CONTROL_SHUTDOWNED ||
-			error_set(&up->error, "the new server was not shut down cleanly"));
+			error_set(up->error, "the new server was not shut down cleanly"));
 }
 
 /*
@@ -258,12 +258,12 @@ upgrade_verify_standby(Upgrade *up)
 	PGconn *conn;
 	bool ok;
 
-	if (!control_file_load(up->old.data_dir, &own, &up->error) ||
-		!control_file_load(up->new.data_dir, &primary, &up->error))
+	if (!control_file_load(up->old.data_dir, &own, up->error) ||
+		!control_file_load(up->new.data_dir, &primary, up->error))
 		return false;
 	if (primary.data_checksum_version != 0 &&
 		primary.data_checksum_version != own.data_checksum_version)
-		return error_set(&up->error, "the primary has data checksums, but this standby has none");
+		return error_set(up->error, "the primary has data checksums, but this standby has none");
 	conn = upgrade_open_binary(up, &up->new,
 							   "-c hot_standby=on -c primary_conninfo= -c restore_command= "
 							   "-c archive_cleanup_command=");

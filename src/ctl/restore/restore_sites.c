@@ -1,14 +1,14 @@
 /*-------------------------------------------------------------------------
  *
- * site_restore.c
+ * restore_sites.c
  *      The phases that a restore has only with two sites.  The context is the Restore.
  *-------------------------------------------------------------------------
  */
 #include "cluster/records/operation.h"
 #include "cluster/records/restore_plan.h"
+#include "ctl/order/site_operation.h"
 #include "ctl/restore/restore_agent.h"
-#include "ctl/site/site_operation.h"
-#include "ctl/site/witness.h"
+#include "ctl/witness.h"
 
 /* What a member needs to move its data away, as a new object. */
 static json_t *

@@ -4,7 +4,7 @@
  *      The witness of two sites, as patroni_ctl reads it, and the table of the sites.
  *-------------------------------------------------------------------------
  */
-#include "ctl/site/witness.h"
+#include "ctl/witness.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -8,7 +8,7 @@
 #define PATRONI_CTL_WITNESS_H
 
 #include "cluster/sites.h"
-#include "ctl/check/check.h"
+#include "ctl/ctl.h"
 
 typedef struct Witness
 {

@@ -4,7 +4,7 @@
  *      Authenticates the orders between sites, and prevents their replay.  See order_seal.h.
  *-------------------------------------------------------------------------
  */
-#include "ctl/site/order_seal.h"
+#include "ctl/order/order_seal.h"
 
 #include <stdlib.h>
 #include <string.h>

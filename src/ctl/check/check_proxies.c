@@ -1,10 +1,10 @@
 /*-------------------------------------------------------------------------
  *
- * proxy_check.c
+ * check_proxies.c
  *      The part of "patroni_ctl check" that finds proxies that are not configured as they should be.
  *-------------------------------------------------------------------------
  */
-#include "ctl/proxy/proxy.h"
+#include "ctl/check/check_proxies.h"
 
 #include <poll.h>
 #include <signal.h>
@@ -18,6 +18,9 @@
 #include "config/node_list.h"
 #include "config/seal.h"
 #include "ctl/certificate.h"
+#include "ctl/proxy/proxy.h"
+#include "ctl/proxy/proxy_admission.h"
+#include "ctl/subnets.h"
 #include "postgres/session.h"
 
 #define ADDRESS_MAX	  300
@@ -311,4 +314,45 @@ check_proxy_hosts(Check *check, const json_t *health)
 	check->member = NULL;
 	json_decref(all_names);
 	json_decref(servers);
+}
+
+/*
+ * Report the recorded proxies that check->member does not admit.  "conn" is a superuser's session
+ * there.  Within one subnet, the address of a proxy is also the source of its connections.
+ */
+void
+check_proxy_admission(Check *check, PGconn *conn)
+{
+	const char *name;
+	json_t *record;
+
+	/* the proxies of an isolated cluster are those of its original */
+	if (text_of(check->group->config, "isolated_from")[0] != '\0')
+		return;
+	json_object_foreach(proxy_records(check->group->config), name, record)
+	{
+		const char *host = proxy_record_host(record);
+		char rule[PROXY_RULE_MAX];
+		char remedy[2 * PROXY_RULE_MAX];
+		bool is_admitted = true;
+		Error error;
+
+		if (!proxy_read_admission(conn, check->member, record, &is_admitted, &error))
+			check_found(check, CHECK_CHECK_FAILED, NULL, "%s", error.message);
+		if (is_admitted)
+			continue;
+		snprintf(remedy, sizeof(remedy),
+				 "Add \"%s\" to the rules that postgresql.pg_hba_shared has: patroni_ctl "
+				 "edit-config",
+				 proxy_missing_rule(record, rule));
+		if (subnets_have_both(host, check->member->host))
+			check_found(check, CHECK_PROXY_NOT_ADMITTED, remedy,
+						"pg_hba.conf does not admit %s on %s, so all its clients are rejected",
+						proxy_record_type(record), host);
+		else
+			check_found(check, CHECK_PROXY_ADMISSION_UNKNOWN, remedy,
+						"pg_hba.conf does not admit %s on %s, unless that connects from another "
+						"address",
+						proxy_record_type(record), host);
+	}
 }

@@ -14,10 +14,10 @@
 #include "cluster/records/order.h"
 #include "cluster/site_order.h"
 #include "cluster/text.h"
-#include "ctl/site/order_seal.h"
-#include "ctl/site/site_operation.h"
-#include "ctl/site/witness.h"
+#include "ctl/order/order_seal.h"
+#include "ctl/order/site_operation.h"
 #include "ctl/store_update.h"
+#include "ctl/witness.h"
 
 /* Open until the agent exits. */
 static Witness *witness;

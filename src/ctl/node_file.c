@@ -6,7 +6,7 @@
  * Each file is a cluster of its own, so one of several is never guessed.
  *-------------------------------------------------------------------------
  */
-#include "ctl/node/node_file.h"
+#include "ctl/node_file.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -15,8 +15,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
-
-#include "ctl/setup/setup_sites.h"
 
 #define NAMES_SHOWN 8
 

@@ -1,6 +1,6 @@
 /*-------------------------------------------------------------------------
  *
- * site_upgrade.c
+ * upgrade_sites.c
  *      The phases that a major upgrade has only with two sites.  The context is the Upgrade.
  *-------------------------------------------------------------------------
  */
@@ -8,9 +8,9 @@
 
 #include "cluster/records/operation.h"
 #include "cluster/text.h"
-#include "ctl/site/site_operation.h"
-#include "ctl/site/witness.h"
+#include "ctl/order/site_operation.h"
 #include "ctl/upgrade/upgrade.h"
+#include "ctl/witness.h"
 
 /* What a standby needs of the record, as far as that has it yet.  A new object. */
 static json_t *
@@ -44,7 +44,7 @@ fields_of(const json_t *record)
 static json_t *
 committed_fields(const Upgrade *up)
 {
-	json_auto_t *upgraded = agent_get_key(up->agent.store, UPGRADE_KEY);
+	json_auto_t *upgraded = agent_get_key(up->agent->store, UPGRADE_KEY);
 
 	return operation_has_seed(upgraded) ? fields_of(upgraded) : NULL;
 }
@@ -78,7 +78,7 @@ site_upgrade_pause(void *context)
 		(result = site_step_order(&up->loop, "follow", fields_of(up->record))) != STEP_DONE)
 		return result;
 	(void) upgrade_update(up, json_pack("{s:{s:b}}", KEY_OF(operation, sites), "is_ordered", true));
-	error_set(&up->error, "could not update the record in the DCS");
+	error_set(up->error, "could not update the record in the DCS");
 	return STEP_WAITS;
 }
 
@@ -99,7 +99,7 @@ site_upgrade_claim(void *context)
 		return STEP_WAITS;
 	if (other != NULL && other->lsn <= operation_checkpoint(up->record))
 	{
-		error_set(&up->error, "site \"%s\" has not received the primary's shutdown checkpoint",
+		error_set(up->error, "site \"%s\" has not received the primary's shutdown checkpoint",
 				  site);
 		return STEP_WAITS;
 	}

@@ -7,7 +7,7 @@
  * this host, which is assumed to get the same answers as the server.
  *-------------------------------------------------------------------------
  */
-#include "ctl/check/hba_address.h"
+#include "ctl/hba_address.h"
 
 #include <arpa/inet.h>
 #include <stdio.h>

@@ -12,9 +12,9 @@
 #include "cluster/records/order.h"
 #include "cluster/site_order.h"
 #include "cluster/text.h"
-#include "ctl/site/site_operation.h"
-#include "ctl/site/witness.h"
+#include "ctl/order/site_operation.h"
 #include "ctl/store_update.h"
+#include "ctl/witness.h"
 
 #define SEE_SITES "\"patroni_ctl list\" shows the state of both sites."
 

@@ -1,10 +1,10 @@
 /*-------------------------------------------------------------------------
  *
- * proxy_record.c
- *      Reading and validating the records that proxy.h describes.
+ * proxy_records.c
+ *      Reading and validating the records of proxies (cluster/records/proxy_record.h).
  *-------------------------------------------------------------------------
  */
-#include "ctl/proxy/proxy.h"
+#include "ctl/proxy_records.h"
 
 #include <stdlib.h>
 #include <string.h>

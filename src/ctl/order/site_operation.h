@@ -12,9 +12,6 @@
 
 #include "ctl/phase_loop.h"
 
-
-struct SiteAgent;
-struct Upgrade;
 struct Witness;
 
 /* What a command needs of the other site before it begins. */
@@ -40,23 +37,5 @@ extern StepResult site_step_withdraw(PhaseLoop *loop);
 extern StepResult site_step_await(PhaseLoop *loop, const char *state);
 extern StepResult site_step_confirm(PhaseLoop *loop);
 extern const struct Witness *site_step_witness(PhaseLoop *loop);
-
-/* site_restore.c and site_upgrade.c: the steps of their phases */
-extern StepResult site_restore_check(void *context);
-extern StepResult site_restore_pause(void *context);
-extern StepResult site_restore_claim(void *context);
-extern StepResult site_restore_confirm(void *context);
-extern StepResult site_restore_withdraw(void *context);
-extern StepResult site_upgrade_check(void *context);
-extern StepResult site_upgrade_pause(void *context);
-extern StepResult site_upgrade_claim(void *context);
-extern StepResult site_upgrade_back(void *context);
-extern StepResult site_upgrade_finish(void *context);
-
-/* site_agent.c: in the standby site, in place of the phase loop */
-extern bool site_agent_tick(struct SiteAgent *site);
-extern bool site_agent_remark(struct SiteAgent *site, const char *list, const char *text);
-extern const char *site_agent_source(const struct SiteAgent *site);
-extern int command_site_agent(Ctl *ctl);
 
 #endif /* PATRONI_CTL_SITE_OPERATION_H */

@@ -14,6 +14,8 @@
 #define NODE_FILE_DIRECTORY	   "/etc/patroni_bgw"
 #define PATRONI_FILE_DIRECTORY "/etc/patroni"
 
+#define SETUP_WITNESS_FILE "witness.yml"
+
 extern bool node_file_find(const char *directory, char *path, size_t size, Error *error) MUST_CHECK;
 
 #endif /* PATRONI_CTL_NODE_FILE_H */
