@@ -26,7 +26,9 @@ sub free_bytes { return $node->rest('/node')->{json}{data_free}; }
 ok(lists_certificate(), '/overview lists a certificate of the configuration');
 ok(free_bytes(), '/node has the free space');
 
+# A new member changes what the supervisor records in the data directory, before the stall is known.
 $cluster->freeze_disk($disk);
+$cluster->put_key('members/newcomer', '{"role": "replica", "state": "stopped"}');
 $cluster->wait_for('the stall is known', sub { $node->rest('/patroni')->{json}{hang} }, every_ms => 200);
 unlink $certificate or die "could not remove $certificate: $!";
 ok(lists_certificate(), 'during a stall, /overview repeats what it has read before');

@@ -10,14 +10,20 @@
  */
 #include "supervisor/own_cluster.h"
 
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/clock.h"
 #include "base/hash.h"
 #include "cluster/records/members_record.h"
 #include "cluster/roster.h"
 #include "daemon/log.h"
+#include "daemon/process.h"
 #include "node/member_record.h"
 #include "node/roster_keeper.h"
 #include "postgres/marks/data_members.h"
@@ -27,6 +33,7 @@
 #define RETRY_MS   10000
 #define REFRESH_MS 3600000 /* if only the revision has changed */
 #define RESEND_MS  500
+#define WRITE_MS   500 /* after which the supervisor continues beside the writer */
 
 /* What is known of DATA_MEMBERS_FILE while the server runs. */
 static struct
@@ -36,6 +43,13 @@ static struct
 	int64_t due_ms; /* it is then written in any case */
 	bool has_failed;
 } stored;
+
+/* The process that is writing that file. */
+static struct
+{
+	pid_t pid; /* 0 = none */
+	int result_fd;
+} writer;
 
 static uint64_t compared_revision;
 
@@ -51,25 +65,91 @@ own_cluster_is_replaced(const Supervisor *supervisor)
 		   postgres->system_identifier != strtoull(view->system_identifier, NULL, 10);
 }
 
-/* Write and free the text, which may be NULL.  Only the first of several failures is logged. */
+/* Only the first of several failures is logged. */
+static void
+note_result(const Error *error)
+{
+	bool ok = error->message[0] == '\0';
+
+	if (!ok && !stored.has_failed)
+		log_error(LOG_LEVEL_WARNING, error);
+	stored.has_failed = !ok;
+	stored.due_ms = clock_now_ms() + (ok ? REFRESH_MS : RETRY_MS);
+}
+
+/* Wait for the result of the writer, if there is one.  False: it is still running. */
+static bool
+await_writer(int timeout_ms)
+{
+	Error error;
+
+	if (writer.pid == 0)
+		return true;
+	if (poll(&(struct pollfd){ .fd = writer.result_fd, .events = POLLIN }, 1, timeout_ms) <= 0)
+		return false;
+	if (read(writer.result_fd, &error, sizeof(error)) != (ssize_t) sizeof(error))
+	{
+		error_clear(&error);
+		error_set(&error, "the write of file \"" DATA_MEMBERS_FILE "\" was interrupted");
+	}
+	close(writer.result_fd);
+	writer.pid = 0;
+	note_result(&error);
+	return true;
+}
+
+/* Start a process that writes the text, and then sends its Error.  False: see errno. */
+static bool
+start_writer(const char *data_directory, const char *text)
+{
+	int fds[2];
+	pid_t pid;
+
+	if (pipe2(fds, O_CLOEXEC) != 0)
+		return false;
+	if ((pid = process_fork()) == 0)
+	{
+		Error error = { 0 };
+
+		process_child_init(fds[1]);
+		if (data_members_write(data_directory, text, &error))
+			error_clear(&error);
+		_exit(write(3, &error, sizeof(error)) < 0);
+	}
+	close(fds[1]);
+	if (pid < 0)
+	{
+		close(fds[0]);
+		return false;
+	}
+	writer.pid = pid;
+	writer.result_fd = fds[0];
+	return true;
+}
+
+/*
+ * Write and free the text, which may be NULL.  A stall is known only after health.disk_timeout, and
+ * can itself change the view.  A child process therefore writes, so that the REST API keeps responding.
+ */
 static void
 store(const Host *host, char *text)
 {
-	Error error;
-	bool ok;
+	Error error = { 0 };
 
 	if (text == NULL)
 		return;
-	error_clear(&error);
-	ok = data_members_write(host_settings(host)->data_dir, text, &error);
-	if (!ok && !stored.has_failed)
-		log_error(LOG_LEVEL_WARNING, &error);
-	stored.has_failed = !ok;
-	stored.due_ms = clock_now_ms() + (ok ? REFRESH_MS : RETRY_MS);
+	if (start_writer(host_settings(host)->data_dir, text))
+		(void) await_writer(WRITE_MS);
+	else
+	{
+		error_set(&error, "could not start a process to write file \"" DATA_MEMBERS_FILE "\": %s",
+				  strerror(errno));
+		note_result(&error);
+	}
 	free(text);
 }
 
-/* The write blocks, so it must neither delay a change of the leader nor meet a stalled disk. */
+/* The wait for the write must not delay a change of the leader. */
 static bool
 may_write(const Supervisor *supervisor, const ClusterView *view)
 {
@@ -90,9 +170,17 @@ own_cluster_record(const Supervisor *supervisor)
 	const Host *host = supervisor->host;
 	const ClusterView *view = host_view(host);
 	bool is_running = postmaster_accepts(supervisor->postmaster);
-	bool is_due = clock_now_ms() >= stored.due_ms;
+	bool is_due;
 	char *text;
 
+	if (!await_writer(0))
+	{
+		/* the task may be emptying the directory when the disk returns */
+		if (task_running(supervisor->tasks) != HA_TASK_NONE)
+			(void) kill(writer.pid, SIGKILL);
+		return;
+	}
+	is_due = clock_now_ms() >= stored.due_ms;
 	if (!is_running)
 		memset(&stored, 0, sizeof(stored));
 	if (view == NULL)
