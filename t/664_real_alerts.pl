@@ -120,6 +120,12 @@ $_->kill9 for $one, $two;
 # --- two sites ---
 
 my $sites = LocalSites->new('sites', members => [ 1, 1 ], config => \&configure);
-is(alerts_at(1, map { $_->nodes } $sites->sites), '', 'two sites of one member each');
+my @members = map { $_->nodes } $sites->sites;
+
+# A site of one member is always degraded, so that value does not show whether the verdicts know the new site yet.
+$sites->wait_for('both sites lack only a standby', sub {
+	@members == grep { 'no_candidate' eq join ' ', /^patroni_cluster_health_reason\{.*reason="(\w+)".*\} 1$/mg } metrics_of(@members);
+});
+is(alerts_at(1, @members), '', 'two sites of one member each');
 
 done_testing();
