@@ -34,8 +34,14 @@ $old->stop;
 $cluster->wait_for_leader(is => $new);
 $cluster->run_beside('backup', [ 'patroni_ctl', '-c', $new->{yaml}, qw(backup now) ]);
 $cluster->soon('the command names what it waits for', qr/waiting for the new primary's first checkpoint/, \&output);
+if ($ENV{PATRONI_TEST_LONG})
+{
+	$cluster->wait_for('the command has outlasted its usual limit', sub { output() =~ /first checkpoint.*(?:first checkpoint|no primary has begun)/s },
+		every_ms => 1000, timeout => 600);
+}
 $new->thaw;
 wait_for_backups($cluster, 2);
+$cluster->soon('the command succeeds', qr/Success: backup \S+ is complete/, \&output);
 unlike($new->log_text, qr/could not take a backup/, 'the backup succeeds at its first attempt');
 $cluster->stop_beside('backup');
 

@@ -331,7 +331,7 @@ backup_follow(BackupSession *session, int64_t request)
 {
 	int64_t deadline_ms = clock_now_ms() + BEGIN_TIMEOUT_MS;
 	bool has_waited = false;
-	bool has_named_checkpoint = false;
+	int64_t reminder_ms = 0;
 	char printed[CLUSTER_NAME_MAX + 64] = "";
 	char line[sizeof(printed)];
 
@@ -348,18 +348,21 @@ backup_follow(BackupSession *session, int64_t request)
 			deadline_ms += backup_seconds(session->facts.section, "owner_timeout") * 1000;
 			has_waited = true;
 		}
-		if (backup_awaits_checkpoint(&session->facts) && !has_named_checkpoint)
+		/* it is spread over most of checkpoint_timeout, which can be hours */
+		if (backup_awaits_checkpoint(&session->facts))
 		{
-			puts("  waiting for the new primary's first checkpoint");
-			has_named_checkpoint = true;
+			if (clock_now_ms() >= reminder_ms)
+			{
+				puts("  waiting for the new primary's first checkpoint");
+				reminder_ms = clock_now_ms() + BEGIN_TIMEOUT_MS;
+			}
+			deadline_ms = clock_now_ms() + BEGIN_TIMEOUT_MS;
 		}
 		if (number_of(failure, "request") >= request)
 			return backup_report(failure, "take the backup", text_of(failure, "member"));
 		if (running == NULL && clock_now_ms() >= deadline_ms)
-			return ctl_refuse("no primary has begun the backup, which remains requested; %s",
-							  backup_awaits_checkpoint(&session->facts)
-								  ? "it begins after the new primary's first checkpoint"
-								  : "run \"patroni_ctl check\"");
+			return ctl_refuse("no primary has begun the backup, which remains requested; run "
+							  "\"patroni_ctl check\"");
 		if (running == NULL)
 			continue;
 		deadline_ms = clock_now_ms() + BEGIN_TIMEOUT_MS;
