@@ -199,6 +199,13 @@ compat_shutdown_timeout(void)
  * For the worker; each macro needs the server's header it is about.
  */
 
+/* 19: the temporary slots of REPACK (CONCURRENTLY) follow the others; see ReplicationSlotCreate(). */
+#if PG_VERSION_NUM >= 190000
+#define COMPAT_N_ALL_SLOTS() (max_replication_slots + max_repack_replication_slots)
+#else
+#define COMPAT_N_ALL_SLOTS() max_replication_slots
+#endif
+
 /* 17: failover and synced; 19: repack. */
 #if PG_VERSION_NUM >= 190000
 #define COMPAT_SLOT_CREATE(name, is_logical, persistency, two_phase) \

@@ -135,7 +135,7 @@ logical_slots(void)
 	List *slots = NIL;
 
 	LWLockAcquire(ReplicationSlotControlLock, LW_SHARED);
-	for (int i = 0; i < max_replication_slots; i++)
+	for (int i = 0; i < COMPAT_N_ALL_SLOTS(); i++)
 	{
 		ReplicationSlot *slot = &ReplicationSlotCtl->replication_slots[i];
 		Owner *owner;

@@ -63,11 +63,11 @@ older_xid(TransactionId a, TransactionId b)
 static WalHolder *
 list_slots(int *count)
 {
-	WalHolder *list = palloc0((max_replication_slots + 1) * sizeof(WalHolder));
+	WalHolder *list = palloc0((COMPAT_N_ALL_SLOTS() + 1) * sizeof(WalHolder));
 
 	*count = 0;
 	LWLockAcquire(ReplicationSlotControlLock, LW_SHARED);
-	for (int i = 0; i < max_replication_slots; i++)
+	for (int i = 0; i < COMPAT_N_ALL_SLOTS(); i++)
 	{
 		ReplicationSlot *slot = &ReplicationSlotCtl->replication_slots[i];
 
