@@ -1,5 +1,5 @@
 # Parameters of PostgreSQL 17 and later: transaction_timeout does not end our sessions, a promotion does not wait
-# for the WAL summarizer, and synchronized_standby_slots is reported.
+# for the WAL summarizer, and check reports synchronized_standby_slots and unequal limits of replication origins.
 
 use strict;
 use warnings;
@@ -34,6 +34,14 @@ $one->sql("ALTER SYSTEM SET synchronized_standby_slots = 'node2'");
 $one->sql('SELECT pg_reload_conf()');
 $cluster->is_soon(sub { scalar(($cluster->patroni_ctl('check'))[1] =~ /^node1: synchronized_standby_slots is "node2"/m) },
 	1, 'check reports synchronized_standby_slots');
+
+if ($major >= 18)
+{
+	$two->sql('ALTER SYSTEM SET max_active_replication_origins = 2');
+	like($cluster->ctl(qw(restart --force), $cluster->{scope}, $two->{name}), qr/^0 /, 'a standby gets fewer replication origins');
+	like($cluster->ctl('check'), qr/^node2: max_active_replication_origins is "2", but "10" on node1/m, '... which check reports');
+	$cluster->settle;
+}
 
 # Each time the summarizer wakes without new WAL, it doubles its sleep, up to 30 s.  The WAL must end within a segment.
 $one->sql('SELECT pg_current_xact_id()');

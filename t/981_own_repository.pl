@@ -188,6 +188,9 @@ my @source = (qw(--stanza shop --pgbackrest-config), $conf, '--time', $late);
 start($spare);
 like($spare->ctl(@$_, @source), qr/^1 .*stanza "shop" belongs to another cluster/s, "@$_ refuses another cluster's stanza") for [qw(restore --force)], [qw(copy create)];
 $spare->sql('ALTER SYSTEM SET archive_mode = on');
+
+# The isolation must remove that setting nevertheless.
+$spare->ctl(qw(edit-config --force --pg allow_alter_system=off)) if $spare->sql('SHOW server_version_num') >= 170_000;
 $spare->ctl(qw(edit-config --force --pg archive_mode=on --pg), 'archive_command=pgbackrest --stanza=shop archive-push %p --config="' . $conf . '"');
 like($spare->ctl(qw(restore --force --copy), @source), qr/^0 .*the cluster is isolated/s, 'a rehearsal accepts it');
 is(in_shop($spare, q{SELECT id, current_setting('archive_mode') FROM orders}), '2|off', 'it has the data, and does not archive');

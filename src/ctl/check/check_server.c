@@ -254,10 +254,13 @@ static const char rewind_trigger_sql[] =
 	"current_database())) "
 	"AND item ~* '^event_triggers=(of|f|n|0)') ORDER BY 1";
 
-/* What clients or the archive would miss after a failover. */
+/*
+ * What clients or the archive would miss after a failover.  A standby also exits if it replays more
+ * origins than it allows (replorigin_advance()), and pg_control does not record that limit.
+ */
 static const char alike_sql[] =
 	"SELECT name, setting FROM pg_settings WHERE name IN ('server_version_num', 'archive_mode', "
-	"'shared_preload_libraries', 'ssl') "
+	"'shared_preload_libraries', 'ssl', 'max_active_replication_origins') "
 	"UNION ALL SELECT 'the number of rules in pg_hba.conf', count(*)::text FROM pg_hba_file_rules";
 
 /*

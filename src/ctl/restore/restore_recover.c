@@ -58,9 +58,9 @@ write_target(const Recovery *recovery, const char *restore_command, Error *error
 	scratch_put_setting(file, "restore_command", restore_command);
 	scratch_put_timeline(file, recovery->settings->data_dir,
 						 (uint32_t) plan_timeline(recovery->plan));
-	/* a login trigger could reject our sessions, or write */
+	/* a login trigger could reject our sessions, or write; the isolation uses ALTER SYSTEM */
 	if (plan_major(recovery->plan) >= 17)
-		fputs("event_triggers = off\n", file);
+		fputs("event_triggers = off\nallow_alter_system = on\n", file);
 	if (stop != 0)
 		fprintf(file, "recovery_target_lsn = '%X/%X'\n", (unsigned) (stop >> 32), (unsigned) stop);
 	ok = fclose(file) == 0 ? scratch_put_file(recovery->settings->data_dir, CONF_FILE, text, error)
