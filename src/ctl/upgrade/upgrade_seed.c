@@ -278,7 +278,7 @@ fetch_chunk(void *cookie, char *buffer, size_t size)
 static bool
 fail_damaged(Seed *seed)
 {
-	return error_set(&seed->up->error,
+	return error_set(seed->up->error,
 					 "file \"" UPGRADE_SEED "\" on the leader is missing or damaged");
 }
 
@@ -351,7 +351,7 @@ make_link(Seed *seed, const char *path, off_t size, size_t length, bool is_optio
 	if (fstatat(seed->old_fd, old_path, &status, 0) != 0)
 		return (is_optional && errno == ENOENT) || upgrade_file_error(seed->up, "access", old_path);
 	if (status.st_size < size)
-		return error_set(&seed->up->error, "file \"%s\" has %lld bytes, but %lld on the primary",
+		return error_set(seed->up->error, "file \"%s\" has %lld bytes, but %lld on the primary",
 						 old_path, (long long) status.st_size, (long long) size);
 	return linkat(seed->old_fd, old_path, seed->new_fd, path, 0) == 0 ||
 		   upgrade_file_error(seed->up, "link", old_path);
