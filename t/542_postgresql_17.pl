@@ -1,5 +1,5 @@
 # Parameters of PostgreSQL 17 and later: transaction_timeout does not end our sessions, a promotion does not wait
-# for the WAL summarizer, and check reports synchronized_standby_slots and unequal limits of replication origins.
+# for the WAL summarizer, and check reports synchronized_standby_slots and settings of replication that differ.
 
 use strict;
 use warnings;
@@ -41,6 +41,13 @@ if ($major >= 18)
 	like($cluster->ctl(qw(restart --force), $cluster->{scope}, $two->{name}), qr/^0 /, 'a standby gets fewer replication origins');
 	like($cluster->ctl('check'), qr/^node2: max_active_replication_origins is "2", but "10" on node1/m, '... which check reports');
 	$cluster->settle;
+}
+
+# After a failover, a slot's copy could not be used with its plugin.
+if ($two->sql("SELECT count(*) FROM pg_settings WHERE name = 'output_plugin_libraries'"))
+{
+	$two->sql($_) for 'ALTER SYSTEM SET output_plugin_libraries = pgoutput', 'SELECT pg_reload_conf()';
+	$cluster->soon('check reports a standby that allows other output plugins', qr/^node2: output_plugin_libraries is "pgoutput", but/m, sub { $cluster->ctl('check') });
 }
 
 # Each time the summarizer wakes without new WAL, it doubles its sleep, up to 30 s.  The WAL must end within a segment.

@@ -260,7 +260,8 @@ static const char rewind_trigger_sql[] =
  */
 static const char alike_sql[] =
 	"SELECT name, setting FROM pg_settings WHERE name IN ('server_version_num', 'archive_mode', "
-	"'shared_preload_libraries', 'ssl', 'max_active_replication_origins') "
+	"'shared_preload_libraries', 'ssl', 'max_active_replication_origins', "
+	"'output_plugin_libraries') "
 	"UNION ALL SELECT 'the number of rules in pg_hba.conf', count(*)::text FROM pg_hba_file_rules";
 
 /*
