@@ -60,13 +60,15 @@ $hosts->on(1, 'systemctl stop patroni_supervisor@main patroni_store@main');
 my $before = snapshot();
 
 for my $case ([ $setup, 'backup key' ], [ "${key}x $setup", 'backup key' ], [ "$key $setup#other", '#demo' ],
+	[ "$key $setup --timeline 7", 'timeline 7' ], [ "$key $setup --timeline 0", 'positive number' ],
+	[ 'patroni_ctl setup --members 10.0.0.4 --timeline 1', 'needs --from-backup' ],
 	[ "$key $setup/none", 'not mounted' ], [ "$key $setup --backup-repository $repository", 'is only read' ])
 {
 	like($hosts->run_on(4, "$case->[0] --force"), qr/^1 .*$case->[1]/s, "refused: $case->[1]");
 }
 is($hosts->on(4, 'ls /etc/patroni_bgw'), '', '... before any file is written');
 
-$hosts->on(4, "$key $setup --secure --force --wal-dir /var/lib/postgresql/wal");
+$hosts->on(4, "$key $setup --secure --force --timeline 1 --wal-dir /var/lib/postgresql/wal");
 for my $host (5, 6)
 {
 	$hosts->copy(4, '/etc/patroni_bgw/main.*', $host, '/etc/patroni_bgw');

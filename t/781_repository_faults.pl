@@ -70,8 +70,11 @@ like($new->{node}->ctl(qw(restore --force), @latest), qr/^1 .*on timeline 2 or o
 utime time + 60, time + 60, files('*/00000003*/*');
 like($new->{node}->ctl(@$_, @latest[ 1 .. $#latest ]), qr/^1 .*on timeline 2 or on timeline 3.*--timeline 2/s, "$_->[0] also asks if the clone has archived last")
   for [qw(restore --force --copy)], [qw(copy create)];
-like($new->{node}->ctl(qw(copy drops), grep { $_ ne '--copy' } $own->as_source), qr/on timeline 2 or on timeline 3; using the latter/, 'a command that cannot ask warns');
-is($new->restore($own->as_source, '--time', $early), '1', 'but not for a target before the branch') or diag $new->{output};
+my @drops = (qw(copy drops), grep { $_ ne '--copy' } $own->as_source);
+
+like($new->{node}->ctl(@drops), qr/^1 .*on timeline 2 or on timeline 3.*--timeline 2/s, 'the search for drops asks too');
+like($new->{node}->ctl(@drops, qw(--timeline 2)), qr/^0 .*This covers the commits/s, '... and accepts the answer');
+is($new->restore($own->as_source, '--time', $early), '1', 'no question is asked for a target before the branch') or diag $new->{output};
 is($new->{node}->sql("SELECT rolvaliduntil FROM pg_roles WHERE rolname = '$replicator'"), 'infinity', 'an expired system role can log in again');
 unlink files('*/*.history'), files('*/00000003*/*'), grep { (split m{/})[-1] gt "$last~" } files('*/*/*');
 rmdir for files('*/00000003*');

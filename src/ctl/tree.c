@@ -290,7 +290,7 @@ static const CtlOption pause_options[] = {
 	  "Recover to just before this WAL position", NULL, false }, \
 	{ OPTION_TARGET_NAME, "--name", "TEXT", "Recover to this restore point", NULL, false }, \
 	{ OPTION_TARGET_LATEST, "--latest", NULL, "Recover to the end of the archive", NULL, false }, \
-	{ OPTION_TARGET_TIMELINE, "--timeline", "INTEGER", \
+	{ OPTION_TARGET_TIMELINE, "--timeline", "TEXT", \
 	  "Follow this timeline (default: the current one; with --time, the one of that time)", \
 	  NULL, false }, \
 	{ OPTION_FROM_BACKUP, "--backup", "LABEL", \
@@ -312,6 +312,8 @@ static const CtlOption pause_options[] = {
 static const CtlOption copy_drops_options[] = {
 	{ OPTION_SINCE, "--since", "TEXT",
 	  "Search from this time on, such as 2h or yesterday (default: 1 hour ago)", NULL, false },
+	{ OPTION_TARGET_TIMELINE, "--timeline", "TEXT",
+	  "Follow this timeline (default: the current one)", NULL, false },
 	RECOVERY_SOURCE,
 	FORMAT("pretty"),
 	HELP,
@@ -534,6 +536,8 @@ static const CtlOption setup_options[] = {
 	{ OPTION_SOURCE_REPOSITORY, "--from-backup", "TEXT",
 	  "Start with the latest data in this repository of another cluster, and only read it", NULL,
 	  false },
+	{ OPTION_TARGET_TIMELINE, "--timeline", "INTEGER",
+	  "With --from-backup, follow this timeline (default: that cluster's last one)", NULL, false },
 	{ OPTION_CITUS, "--citus", "TEXT",
 	  "Create a Citus cluster with this database; --members is the coordinator", NULL, false },
 	{ OPTION_WORKER, "--worker", "TEXT",

@@ -17,7 +17,7 @@ RECORD(plan,
 
 RECORD_OBJECT(plan, request,
 	"The options: `kind` (`time`, `lsn`, `name`, `latest` or `backup`), `target`, `timeline`, "
-	"`backup` and, for a private copy, `database`.")
+	"`timelines` (by Citus group), `backup` and, for a private copy, `database`.")
 RECORD_TEXT(plan, member, "The member that restores the backup and becomes the primary.")
 RECORD_FLAG(plan, may_discard, "Old data that cannot be kept may be removed.")
 RECORD_FLAG(plan, is_delta, "The restoring member overwrites its files in place.")
@@ -63,7 +63,8 @@ RECORD_TEXT(plan, member_directory,
 	"The data directory of the member that plans, unless it is in a standby cluster.")
 RECORD_OBJECT(plan, own_history,
 	"The `timeline` and `text` of the leader's history file there, if the repository lacks it.")
-RECORD_FLAG(plan, may_ask, "The command has the option `--timeline` for this plan.")
+RECORD_FLAG(plan, may_ask,
+	"A later step reads the WAL of the `rival`, so the question for the timeline can wait.")
 RECORD_OBJECT(plan, rival,
 	"Two timelines of which either may be the cluster's (`ctl/restore/restore_timeline.c`).")
 RECORD_LSN(plan, branch, "Where those two diverge, while one of them is read.")

@@ -193,7 +193,7 @@ read_arguments(const Ctl *ctl, const char *verb, const char *name, json_t *plan)
 		return "Invalid value for '--database': expected the name of a database.";
 	if (strcmp(verb, "create") == 0 && ctl->is_citus &&
 		(json_object_get(request, "target") == NULL || ctl->values[OPTION_TARGET_LSN] != NULL ||
-		 ctl->values[OPTION_FROM_BACKUP] != NULL || ctl->values[OPTION_TARGET_TIMELINE] != NULL))
+		 ctl->values[OPTION_FROM_BACKUP] != NULL || json_object_get(request, "timeline") != NULL))
 		return "A copy of a Citus cluster needs '--time' or '--name', because each group has its "
 			   "own positions, backups and timelines. \"patroni_ctl backup points\" lists the "
 			   "names.";
@@ -249,7 +249,7 @@ run_verb(Ctl *ctl, const char *verb, const char *name, json_t *plan, const When 
 	ctl->group = CITUS_COORDINATOR;
 	if (strcmp(verb, "drops") == 0)
 		return backup_is_own_group(ctl)
-				   ? copy_drops(ctl, since->wall_us)
+				   ? copy_drops(ctl, since->wall_us, plan_request(plan))
 				   : ctl_refuse("this command must run on a node of the coordinator, group 0");
 	return strcmp(verb, "create") == 0 ? copy_create(ctl, name, plan) : copy_restore(ctl, name);
 }

@@ -85,6 +85,43 @@ read_number(const char *text, const char *unit, int64_t most, json_t *object, co
 	return ok;
 }
 
+/* "GROUP:TIMELINE", or several with commas. */
+static bool
+read_group_timelines(const char *text, json_t *timelines)
+{
+	for (;; text++)
+	{
+		char group[10];
+		char timeline[11];
+		int length = 0;
+
+		if (sscanf(text, "%9[0-9]:%10[0-9]%n", group, timeline, &length) != 2 ||
+			(group[0] == '0' && group[1] != '\0') ||
+			!read_number(timeline, NULL, UINT32_MAX, timelines, group))
+			return false;
+		text += length;
+		if (*text != ',')
+			return *text == '\0';
+	}
+}
+
+/* Add --timeline to the request, if it is given.  Returns what is wrong, or NULL. */
+const char *
+restore_read_timeline(const Ctl *ctl, json_t *request)
+{
+	const char *text = ctl->values[OPTION_TARGET_TIMELINE];
+
+	if (text == NULL || !ctl->is_citus || strchr(text, ':') == NULL)
+		return read_number(text, NULL, UINT32_MAX, request, "timeline")
+				   ? NULL
+				   : "Invalid value for '--timeline': expected a positive number.";
+	json_object_set_new(request, "timelines", json_pack("{}"));
+	return read_group_timelines(text, json_object_get(request, "timelines"))
+			   ? NULL
+			   : "Invalid value for '--timeline': expected groups and their timelines, such as "
+				 "'1:3,2:5'.";
+}
+
 /* Add the options to the plan.  Returns what is wrong, or NULL.  No target gives no "kind". */
 const char *
 restore_read_options(const Ctl *ctl, json_t *plan)
@@ -95,6 +132,7 @@ restore_read_options(const Ctl *ctl, json_t *plan)
 	const char *name = ctl->values[OPTION_TARGET_NAME];
 	const char *backup = ctl->values[OPTION_FROM_BACKUP];
 	bool is_latest = ctl->flags[OPTION_TARGET_LATEST];
+	const char *mistake;
 
 	if ((time != NULL) + (lsn != NULL) + (name != NULL) + is_latest + ctl->flags[OPTION_CANCEL] > 1)
 		return ctl->flags[OPTION_CANCEL]
@@ -102,8 +140,8 @@ restore_read_options(const Ctl *ctl, json_t *plan)
 				   : "Give only one of '--time', '--lsn', '--name' and '--latest'.";
 	if (restore_stanza_usage_problem(ctl) != NULL)
 		return restore_stanza_usage_problem(ctl);
-	if (!read_number(ctl->values[OPTION_TARGET_TIMELINE], NULL, UINT32_MAX, request, "timeline"))
-		return "Invalid value for '--timeline': expected a positive number.";
+	if ((mistake = restore_read_timeline(ctl, request)) != NULL)
+		return mistake;
 	if (!read_number(ctl->values[OPTION_TIMEOUT], "s", TIMEOUT_MAX_S, plan, "timeout"))
 		return "Invalid value for '--timeout': expected a time between 1 second and 24 hours.";
 	if (backup != NULL &&

@@ -80,7 +80,7 @@ extern void copy_groups_close(CopyGroups *groups);
 extern PGconn *copy_groups_find(const CopyGroups *groups, const char *number);
 
 /* copy_drops.c, copy_restore.c */
-extern bool copy_drops(Ctl *ctl, int64_t since_us);
+extern bool copy_drops(Ctl *ctl, int64_t since_us, json_t *request);
 extern bool copy_restore(Ctl *ctl, const char *name);
 
 /* copy_primary.c */

@@ -445,6 +445,9 @@ print_list(const Ctl *ctl, const Listing *listing, const char *database)
 		copy_print_option(stdout, "--lsn", json_string_value(json_array_get(last, COLUMN_LSN)));
 	copy_print_option(stdout, "--repository",
 					  ctl->values[OPTION_REPOSITORY] != NULL ? ctl->values[OPTION_REPOSITORY] : "");
+	copy_print_option(
+		stdout, "--timeline",
+		ctl->values[OPTION_TARGET_TIMELINE] != NULL ? ctl->values[OPTION_TARGET_TIMELINE] : "");
 	puts(plan_source_options(listing->recovery.plan));
 }
 
@@ -517,9 +520,12 @@ list(const CtlGroup *group, Listing *listing)
 	return ok || ctl_report(&error);
 }
 
-/* Print the drops since a time, in microseconds since 1970.  Blocks.  Prints its errors. */
+/*
+ * Print the drops since a time, in microseconds since 1970.  "request" is borrowed, and may name a
+ * timeline.  Blocks.  Prints its errors.
+ */
 bool
-copy_drops(Ctl *ctl, int64_t since_us)
+copy_drops(Ctl *ctl, int64_t since_us, json_t *request)
 {
 	CtlCluster *cluster = cluster_load(ctl, ctl->scope);
 	Listing listing = { .since_us = since_us, .progress_ms = clock_now_ms() + PROGRESS_MS };
@@ -534,6 +540,7 @@ copy_drops(Ctl *ctl, int64_t since_us)
 		(Recovery){ .plan = json_pack("{s:{s:s}}", KEY_OF(plan, request), "kind", "latest"),
 					.progress = show_progress,
 					.context = &listing };
+	json_object_update_missing(plan_request(listing.recovery.plan), request);
 	listing.reader = (ArchiveReader){ .recovery = &listing.recovery, .source = &listing.source };
 	ok = backup_load_settings(ctl, cluster->groups[0].config, &listing.source) &&
 		 restore_choose_source(ctl, cluster, &listing.source, listing.recovery.plan) &&

@@ -67,6 +67,7 @@ typedef struct Recovery
 } Recovery;
 
 /* cmd_restore.c */
+extern const char *restore_read_timeline(const Ctl *ctl, json_t *request);
 extern const char *restore_read_options(const Ctl *ctl, json_t *plan);
 extern bool restore_choose_source(const Ctl *ctl, const CtlCluster *cluster, Settings *settings,
 								  json_t *plan);

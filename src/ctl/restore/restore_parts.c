@@ -271,7 +271,17 @@ add_primary(json_t *primaries, const RestorePart *part)
 	return true;
 }
 
-/* Has each group of --empty-groups a part, and does a group have the backup of --backup? */
+/* If not, that is reported. */
+static bool
+has_group(const RestorePart *parts, int count, int64_t number)
+{
+	for (int i = 0; i < count; i++)
+		if (parts[i].ctl.group == number)
+			return true;
+	return ctl_refuse("there is no group %d", (int) number);
+}
+
+/* Has each group that an option names a part, and does a group have the backup of --backup? */
 static bool
 check_names(const RestorePart *parts, int count)
 {
@@ -279,18 +289,21 @@ check_names(const RestorePart *parts, int count)
 	const char *label = text_of(command, "backup");
 	bool has_label = label[0] == '\0';
 	const json_t *number;
+	const char *name;
+	json_t *timeline;
 	size_t i;
 
 	for (int k = 0; k < count; k++)
 		has_label |= plan_label_is(parts[k].plan, label);
 	json_array_foreach(json_object_get(command, "emptied"), i, number)
 	{
-		bool is_known = false;
-
-		for (int k = 0; k < count; k++)
-			is_known |= parts[k].ctl.group == json_integer_value(number);
-		if (!is_known)
-			return ctl_refuse("there is no group %d", (int) json_integer_value(number));
+		if (!has_group(parts, count, json_integer_value(number)))
+			return false;
+	}
+	json_object_foreach(json_object_get(command, "timelines"), name, timeline)
+	{
+		if (!has_group(parts, count, strtol(name, NULL, 10)))
+			return false;
 	}
 	return has_label || ctl_refuse("no group has a backup %s", label);
 }

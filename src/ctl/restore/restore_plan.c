@@ -252,17 +252,12 @@ static bool
 check_rival(const Planner *planner, Error *error)
 {
 	const char *kind = text_of(planner->request, "kind");
-	Error doubt;
 
-	if (plan_may_ask(planner->plan))
-		return strcmp(kind, "time") == 0 || strcmp(kind, "name") == 0 ||
-			   restore_timeline_check(planner->plan, planner->target_lsn, error);
-	/* no later step reads the rival's WAL for such a plan */
-	json_object_del(plan_rival(planner->plan), "unread");
-	if (!restore_timeline_check(planner->plan, planner->target_lsn, &doubt))
-		ctl_warn("%s; using the latter. %s", doubt.message, doubt.detail);
-	plan_unset_rival(planner->plan);
-	return true;
+	if (!plan_may_ask(planner->plan))
+		json_object_del(plan_rival(planner->plan), "unread");
+	else if (strcmp(kind, "time") == 0 || strcmp(kind, "name") == 0)
+		return true;
+	return restore_timeline_check(planner->plan, planner->target_lsn, error);
 }
 
 /* The timeline that the first restore after the target time has left; 0 = there was none. */
@@ -283,11 +278,24 @@ timeline_at_target(const Planner *planner)
 	return 0;
 }
 
+/* The timeline that the operator has named for this cluster or Citus group; 0 = none. */
+static uint32_t
+given_timeline(const Planner *planner)
+{
+	char group[16];
+	json_t *of_group;
+
+	snprintf(group, sizeof(group), "%d", planner->settings->citus.group);
+	of_group = json_object_get(json_object_get(planner->request, "timelines"), group);
+	return (uint32_t) (of_group != NULL ? json_integer_value(of_group)
+										: number_of(planner->request, "timeline"));
+}
+
 static bool
 choose_timeline(Planner *planner, const ClusterView *view, Error *error)
 {
 	const Member *leader = cluster_find_member(view, view->leader);
-	uint32_t wanted = (uint32_t) number_of(planner->request, "timeline");
+	uint32_t wanted = given_timeline(planner);
 	uint32_t highest = archive_index_before(&planner->archives, UINT32_MAX);
 	uint32_t current = 0;
 	uint32_t left = 0;

@@ -152,16 +152,23 @@ examine(const ArchiveIndex *index, const json_t *owner, uint32_t segment_bytes, 
 	return ok;
 }
 
-/* "unread" is the rival's last segment while its commits may still settle the question, or 0. */
+/*
+ * "unread" is the rival's last segment while its commits may still settle the question, or 0.
+ * "prefix" precedes the number in the option --timeline.
+ */
 static json_t *
-describe_rival(uint32_t timeline, const Candidate *candidate)
+describe_rival(const Settings *settings, uint32_t timeline, const Candidate *candidate)
 {
 	Lsn unread = candidate->rival_at < candidate->archived_at ? candidate->rival_last : 0;
+	char prefix[16] = "";
 
-	return json_pack("{s:I, s:I, s:I, s:I, s:I, s:I}", "higher", (json_int_t) timeline, "higher_at",
-					 (json_int_t) candidate->archived_at, "lower", (json_int_t) candidate->rival,
-					 "lower_at", (json_int_t) candidate->rival_at, "branch",
-					 (json_int_t) candidate->branch, "unread", (json_int_t) unread);
+	if (settings->citus.is_enabled)
+		snprintf(prefix, sizeof(prefix), "%d:", settings->citus.group);
+	return json_pack("{s:s, s:I, s:I, s:I, s:I, s:I, s:I}", "prefix", prefix, "higher",
+					 (json_int_t) timeline, "higher_at", (json_int_t) candidate->archived_at,
+					 "lower", (json_int_t) candidate->rival, "lower_at",
+					 (json_int_t) candidate->rival_at, "branch", (json_int_t) candidate->branch,
+					 "unread", (json_int_t) unread);
 }
 
 /*
@@ -184,7 +191,8 @@ restore_timeline_find(const ArchiveIndex *index, const json_t *owner, uint32_t s
 		if (candidate.rival == 0)
 			return true;
 		if (!has_owner_stayed(index->settings, owner, &candidate))
-			return plan_set_rival(plan, describe_rival(*timeline, &candidate)) == 0 ||
+			return plan_set_rival(plan, describe_rival(index->settings, *timeline, &candidate)) ==
+					   0 ||
 				   error_set(error, "out of memory");
 		ctl_warn("ignoring timeline %u in the repository: the cluster continued on timeline %u",
 				 *timeline, candidate.rival);
@@ -228,8 +236,8 @@ restore_timeline_check(const json_t *plan, Lsn end, Error *error)
 		branch, lower, lower_at, higher, higher_at);
 	error_hint(error,
 			   "If a standby or a clone was promoted by hand while the primary kept running, add "
-			   "--timeline %u. After a failover or a restore by hand, add --timeline %u.",
-			   lower, higher);
+			   "--timeline %s%u. After a failover or a restore by hand, add --timeline %s%u.",
+			   text_of(rival, "prefix"), lower, text_of(rival, "prefix"), higher);
 	return false;
 }
 

@@ -96,16 +96,24 @@ read_stanza(const Ctl *ctl, const Settings *settings, Error *error)
 	return info;
 }
 
+/* The plan that restores the latest data of "source", the section staging_source.  A new object. */
+json_t *
+staging_plan(const json_t *source)
+{
+	return json_pack("{s:{s:s, s:O*}}", KEY_OF(plan, request), "kind", "latest", "timeline",
+					 json_object_get(source, "timeline"));
+}
+
 static bool
 find_backup(const Ctl *ctl, const Settings *settings, Staging *staging, Error *error)
 {
 	static const ClusterView no_cluster;
 	json_t *info = read_stanza(ctl, settings, error);
-	json_t *plan = json_pack("{s:{s:s}}", "request", "kind", "latest");
+	json_t *plan = staging_plan(staging->source);
 	bool ok = info != NULL && restore_plan(plan, settings, &no_cluster, error);
 
 	/* the other hints name options of "restore" */
-	if (info != NULL && !ok)
+	if (info != NULL && !ok && plan_rival(plan) == NULL)
 		error_hint(error, "Take a new backup of the original cluster.");
 	if (ok)
 	{
@@ -175,12 +183,14 @@ setup_staging(const Ctl *ctl, const char *config_path, const char *own_repositor
 	const char *given = ctl->values[OPTION_SOURCE_REPOSITORY];
 	char repository[PATH_MAX];
 	json_t *document;
+	const char *mistake;
 	char *stanza;
 	Error error;
 	bool ok;
 
 	if (given == NULL)
-		return true;
+		return ctl->values[OPTION_TARGET_TIMELINE] == NULL ||
+			   ctl_refuse("--timeline needs --from-backup");
 	if (ctl->flags[OPTION_EXISTING] || ctl->values[OPTION_CITUS] != NULL)
 		return ctl_refuse("--from-backup cannot be combined with --existing or --citus");
 	if (snprintf(repository, sizeof(repository), "%s", given) >= (int) sizeof(repository))
@@ -196,6 +206,8 @@ setup_staging(const Ctl *ctl, const char *config_path, const char *own_repositor
 	document = json_pack("{s:{s:s}}", "raft", "password", dcs_password);
 	staging->source = backup_section_create(document, repository, !ctl->flags[OPTION_FORCE]);
 	ok = json_object_set(document, "backup", staging->source) == 0 &&
+		 ((mistake = restore_read_timeline(ctl, staging->source)) == NULL ||
+		  ctl_refuse("%s", mistake)) &&
 		 (inspect(ctl, document, stanza, staging, &error) || ctl_report(&error)) &&
 		 describe_method(config_path, staging);
 	json_decref(document);

@@ -17,6 +17,7 @@ typedef struct Staging
 	int major;		/* of the newest backup */
 } Staging;
 
+extern json_t *staging_plan(const json_t *source);
 extern bool setup_staging(const Ctl *ctl, const char *config_path, const char *own_repository,
 						  char dcs_password[SECRET_TEXT_SIZE], Staging *staging);
 

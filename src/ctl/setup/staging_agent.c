@@ -34,6 +34,7 @@
 #include "ctl/backup/backup.h"
 #include "ctl/local_server.h"
 #include "ctl/setup/setup_directories.h"
+#include "ctl/setup/setup_staging.h"
 #include "postgres/data_files.h"
 #include "postgres/replace/data_swap.h"
 #include "postgres/own_conf.h"
@@ -223,6 +224,8 @@ bootstrap(Recovery *recovery, json_t *section, Error *error)
 int
 command_staging_agent(Ctl *ctl)
 {
+	json_t *section =
+		json_object_get(json_object_get(ctl->document, "bootstrap"), "staging_source");
 	Settings settings;
 	int64_t progress_ms = 0;
 	Recovery recovery = { .settings = &settings,
@@ -233,12 +236,10 @@ command_staging_agent(Ctl *ctl)
 
 	if (!backup_load_settings(ctl, NULL, &settings))
 		return CTL_EXIT_ERROR;
-	recovery.plan = json_pack("{s:{s:s}}", KEY_OF(plan, request), "kind", "latest");
+	recovery.plan = staging_plan(section);
 	recovery.warnings = json_array();
 	error_clear(&error);
-	ok = bootstrap(&recovery,
-				   json_object_get(json_object_get(ctl->document, "bootstrap"), "staging_source"),
-				   &error);
+	ok = bootstrap(&recovery, section, &error);
 	restore_print_warnings(recovery.warnings);
 	json_decref(recovery.plan);
 	json_decref(recovery.warnings);
