@@ -14,6 +14,7 @@ my $cluster = PatroniCluster->new('reused', dcs => { LONG_LEASE }, config => sub
 
 	$archive //= PatroniCluster::make_directory("$node->{cluster}{base}/archive");
 	$config->{postgresql}{remove_data_directory_on_diverged_timelines} = JSON::PP::true;
+	$config->{restapi}{allowlist} = ['127.0.0.1'];
 	@{ $config->{postgresql}{parameters} }{qw(archive_mode archive_command)} =
 	  ('on', "echo %f >> $node->{directory}/archived; cp %p $archive/%f.new && mv $archive/%f.new $archive/%f");
 });
@@ -36,7 +37,14 @@ my $history = PatroniCluster::slurp("$new->{data_directory}/pg_wal/00000002.hist
 
 isnt(PatroniCluster::slurp("$stray->{data_directory}/pg_wal/00000002.history"), $history, 'the two have the same timeline ID, but not the same history');
 
+# Without pg_control, only the history files can be compared.
+PatroniCluster::spew("$stray->{data_directory}/global/pg_control", 'damaged' x 1000) if $ENV{DAMAGED};
 $stray->start;
+if ($ENV{DAMAGED})
+{
+	$stray->wait_for_log(qr/the data directory cannot be used.*connected to the DCS/s);
+	like($new->ctl(qw(reinit --force), $cluster->{scope}, $stray->{name}), qr/^0 /, 'it is reinitialized');
+}
 $stray->soon_true('the member is cloned again', q{SELECT to_regclass('kept') IS NOT NULL});
 like($stray->log_text, qr/not archiving the last WAL: the leader has other WAL for this timeline/, 'it logs why it archives nothing');
 ok(!-e "$stray->{directory}/archived", 'its archive_command has never run');

@@ -115,6 +115,18 @@ same_past(const DivergenceFacts *facts, uint32_t timeline, DivergenceResult *res
 	}
 }
 
+/* Does the leader's history include local_timeline, but with another past than the local one? */
+bool
+divergence_has_other_past(const DivergenceFacts *facts)
+{
+	bool is_included = facts->leader_timeline == facts->local_timeline;
+	DivergenceResult ignored;
+
+	for (int i = 0; i < facts->n_leader_history; i++)
+		is_included |= facts->leader_history[i].timeline == facts->local_timeline;
+	return is_included && !same_past(facts, facts->local_timeline, &ignored);
+}
+
 /* The position after the last WAL that is certainly here. */
 static Lsn
 known_end(const DivergenceFacts *facts)

@@ -257,6 +257,7 @@ extern void divergence_look(DivergenceFacts *facts, const ControlFile *control, 
 							uint32_t running_timeline);
 extern void divergence_look_starting(DivergenceFacts *facts, uint32_t timeline, Lsn replayed);
 extern bool divergence_awaits_promotion(const DivergenceFacts *facts);
+extern bool divergence_has_other_past(const DivergenceFacts *facts);
 extern void divergence_decide(const DivergenceFacts *facts, DivergenceResult *result);
 extern void divergence_sampled(WalSample sample, DivergenceResult *result);
 extern bool divergence_may_lack_wal(const DivergenceFacts *facts, const DivergenceResult *result);

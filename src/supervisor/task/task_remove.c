@@ -14,6 +14,7 @@
 
 #include "postgres/replace/data_check.h"
 #include "postgres/data_files.h"
+#include "postgres/history_load.h"
 #include "postgres/replace/data_delta.h"
 #include "postgres/replace/data_swap.h"
 #include "postgres/replace/member_files.h"
@@ -66,6 +67,25 @@ has_hidden_fork(TaskWork *work, const DivergenceFacts *facts, const DivergenceRe
 			facts->local_wal == LOCAL_WAL_SHUT_DOWN || facts->local_wal == LOCAL_WAL_CRASHED);
 }
 
+/* Has the leader one of the local timelines with another history?  This needs no pg_control. */
+static bool
+has_other_history(const char *data_dir, const DivergenceFacts *of_leader)
+{
+	static HaPostgres files;
+	DivergenceFacts facts = *of_leader;
+
+	/* each history includes those of its parents, so the highest one suffices */
+	for (files.timeline = facts.leader_timeline; files.timeline > 1; files.timeline--)
+		if (history_file_load(data_dir, &files, NULL))
+		{
+			facts.local_timeline = files.timeline;
+			facts.local_history = files.history;
+			facts.n_local_history = files.n_history;
+			return divergence_has_other_past(&facts);
+		}
+	return false;
+}
+
 /* Archive the WAL that waits for that, and save what has diverged. */
 static DiscardCommits
 save_wal(TaskWork *work, Error *unsaved)
@@ -83,13 +103,13 @@ save_wal(TaskWork *work, Error *unsaved)
 	}
 
 	/* pg_control may be damaged */
-	(void) task_archive(work, false);
 	memset(&facts, 0, sizeof(facts));
 	if (!task_ask_leader(work, &facts, &error))
 	{
 		error_wrap(&error, "keeping the data directory until a base backup can start");
 		fail(work, HA_TASK_FAILED, &error);
 	}
+	(void) task_archive(work, has_other_history(work->settings->data_dir, &facts));
 	return task_save_wal(work, &facts, false, unsaved);
 }
 
