@@ -129,6 +129,14 @@ OUR_CFLAGS  += $(SANITIZE_FLAGS)
 OUR_LDFLAGS  = -fsanitize=address,undefined
 endif
 
+# The directory of the profiles: see scripts/coverage.sh.
+ifneq ($(COVERAGE),)
+CC = $(CLANG)
+COVERAGE_FLAGS = -O0 -g1 -fcoverage-mapping -fprofile-instr-generate=$(COVERAGE)/%m%c.profraw \
+                 -fprofile-update=atomic -mllvm -runtime-counter-relocation -Qunused-arguments
+OUR_CFLAGS  += $(COVERAGE_FLAGS)
+endif
+
 SERVER_INCLUDE = $(shell $(PG_CONFIG) --includedir-server)
 SERVER_CFLAGS  = -fPIC -fno-strict-aliasing -fwrapv -Wno-unused-parameter -Wno-sign-compare \
                  -Wno-missing-field-initializers -Wno-ignored-attributes
@@ -206,7 +214,7 @@ $(BUILD)/patroni_worker.so: $(worker_objects) src/worker/patroni_worker.map
 $(BUILD)/patroni_bgw.so: $(BUILD)/server FORCE
 	@mkdir -p $(foreach folder,$(sort $(dir $(STUB_OBJS))),'$(BUILD)/pgxs/$(folder)')
 	@+$(MAKE) --no-print-directory -C '$(BUILD)/pgxs' -f '$(UP)/scripts/pgxs.mk' \
-		VPATH='$(UP)' STUB_OBJS='$(STUB_OBJS)' CC='$(CC)' $(if $(SANITIZE),COPT='$(SANITIZE_FLAGS)') patroni_bgw.so
+		VPATH='$(UP)' STUB_OBJS='$(STUB_OBJS)' CC='$(CC)' $(if $(SANITIZE)$(COVERAGE),COPT='$(SANITIZE_FLAGS) $(if $(COVERAGE),$(COVERAGE_FLAGS) -w)') patroni_bgw.so
 	@cmp -s '$(BUILD)/pgxs/patroni_bgw.so' $@ || cp '$(BUILD)/pgxs/patroni_bgw.so' $@
 
 # The way back from $(BUILD)/pgxs: one ".." for each component of a relative path.

@@ -14,6 +14,7 @@
 #   make unit sanitize pure layering released headers lint symbols store regress tap
 #   other-servers   single jobs
 #   make tap-sanitized  the TAP tests of "make check", or PROVE_TESTS, with a sanitized supervisor, worker and extension
+#   make coverage   the lines and functions that the tests run; SUBJECTS limits the TAP tests.  coverage-report only prints
 #   make fuzz       100,000 malformed requests to the sanitized HTTP server
 #   make fuzz-node  the same against a running member with a sanitized supervisor
 #   make kubernetes the tests that need a Kubernetes API server
@@ -33,7 +34,7 @@
 .PHONY: check check-all check-bare check-bare-user check-release check-long release-results long-results extensions unit-long \
 	record-times test-build unit-programs test-programs sanitized-programs unit sanitize fuzz fuzz-node \
 	compatibility pure layering headers lint symbols store regress tap soak kubernetes \
-	other-servers major-upgrades mixed-releases tap-sanitized clang released plan repeat
+	other-servers major-upgrades mixed-releases tap-sanitized clang released plan repeat coverage coverage-report
 
 check:
 	@+scripts/check.sh check
@@ -69,6 +70,12 @@ plan:
 repeat: test-build
 	@+scripts/repeat.sh '$(TEST)' '$(COUNT)' '$(LOAD)'
 
+coverage:
+	@+scripts/coverage.sh run $(SUBJECTS)
+
+coverage-report:
+	@scripts/coverage.sh report
+
 record-times:
 	scripts/plan.pl record '$(BUILD)/times.txt' > '$(BUILD)/times.new'
 	mv '$(BUILD)/times.new' t/times.txt
@@ -85,8 +92,8 @@ endif
 # Optimizing a unit test takes longer than running it.
 $(BUILD)/test/%: test/%.c $(BUILD)/libpatroni.a
 	@mkdir -p '$(@D)'
-	$(CC) $(OUR_CPPFLAGS) $(OUR_CFLAGS) -O0 -g1 -Wno-format-truncation $(OUR_LDFLAGS) -MMD -MP -MF $@.d -o $@ $< \
-		$(BUILD)/libpatroni.a -lcmocka $(PROGRAM_LIBS)
+	$(CC) $(OUR_CPPFLAGS) $(OUR_CFLAGS) -O0 -g1 -Wno-format-truncation $(if $(COVERAGE),-w) $(OUR_LDFLAGS) \
+		-MMD -MP -MF $@.d -o $@ $< $(BUILD)/libpatroni.a -lcmocka $(PROGRAM_LIBS)
 
 unit-programs: $(UNIT_PROGRAMS)
 

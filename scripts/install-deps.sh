@@ -1,13 +1,13 @@
 #!/bin/sh
-# install-deps.sh [build|deb|deb-check|rpm|arm64|image|demo|test|test-all|soak|bench|bare|extensions|html]: install the missing Debian packages
+# install-deps.sh [build|deb|deb-check|rpm|arm64|image|demo|test|test-all|soak|bench|bare|extensions|html|coverage]: install the missing Debian packages
 # that building needs, or "make deb", "make demo", "make check", "make check-all", "make bench" or "make
 # soak".  Does nothing, and needs no privileges, when all are installed.  The tests need
 # Patroni, HAProxy and others: do not run them on a production server.  A policy-rc.d keeps
 # the packages from starting their services during the installation.
 case ${1:-build} in
-	build | deb | deb-check | rpm | arm64 | image | demo | test | test-all | soak | bench | bare | extensions | html) ;;
+	build | deb | deb-check | rpm | arm64 | image | demo | test | test-all | soak | bench | bare | extensions | html | coverage) ;;
 	*)
-		echo "usage: $0 [build|deb|deb-check|rpm|arm64|image|demo|test|test-all|soak|bench|bare|extensions|html]" >&2
+		echo "usage: $0 [build|deb|deb-check|rpm|arm64|image|demo|test|test-all|soak|bench|bare|extensions|html|coverage]" >&2
 		exit 2
 		;;
 esac
@@ -52,6 +52,8 @@ elif [ "$1" = image ]; then
 	packages="buildah mmdebstrap containerd containernetworking-plugins runc nftables iptables iproute2 etcd-server openssl"
 elif [ "$1" = html ]; then
 	packages=$for_html
+elif [ "$1" = coverage ]; then
+	packages="clang libclang-rt-dev llvm acl python3"
 elif [ "$1" = bare ]; then
 	packages=mmdebstrap
 elif [ "$1" = demo ]; then

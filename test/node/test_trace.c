@@ -64,6 +64,9 @@ drop(TraceInput *input)
 #define clear_padding(object) __builtin_clear_padding(object)
 #endif
 #endif
+#if !defined(clear_padding) && defined(__clang__) /* as in "make coverage" */
+#define clear_padding(object) skip()
+#endif
 #ifndef clear_padding
 #error "a compiler with __builtin_clear_padding is needed"
 #endif

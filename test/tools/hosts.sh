@@ -104,6 +104,7 @@ init() {
 	done
 	[ -d var ] || install_host
 	mount --bind "$dir/disks/pgbackrest" var/lib/pgbackrest
+	[ -z "${COVERAGE:-}" ] || mount --mkdir --bind "$COVERAGE" ".$COVERAGE"
 	mount -t proc proc proc
 	mount --bind -o ro proc/sys proc/sys
 	mount -t sysfs -o ro sysfs sys
