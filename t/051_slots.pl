@@ -258,6 +258,7 @@ $cluster->wait_for('patroni.slot says what is missing', sub { slot($standby, 'la
 usleep(2_500_000);
 is(slot($standby, 'late', 'is_safe'), 'f', 'a copy for which vacuum is not held back is not safe');
 like(slot($standby, 'late', 'reason'), qr/does not hold back vacuum/, 'patroni.slot says why');
+$cluster->check_reports($standby, 'slot_unusable');
 $offset = $standby->log_size;
 like(($leader->try_sql("SELECT patroni.switchover('$standby->{name}', timeout => '6 s')"))[2],
 	qr/would lose replication slot "late"/, 'a switchover to the member with that copy is refused');

@@ -16,6 +16,7 @@ unlike(problems(), qr/out of space/, 'etcd has room');
 ok($cluster->etcd_call('maintenance/alarm', { action => 'ACTIVATE', alarm => 'NOSPACE' }), 'it has none any more');
 $cluster->wait_for('explain() says so', sub { problems() =~ /out of space/ });
 $node->soon_true('status() as well', q{SELECT patroni.status() -> 'node' -> 'store' ->> 'problems' LIKE '%out of space%'});
+$cluster->check_reports($node, 'dcs_problem');
 $cluster->wait_for('the metrics count it', sub {
 	$node->rest('/metrics')->{content} =~ /^patroni_store_problems\{.*\} [1-9]/m;
 });

@@ -35,11 +35,13 @@ sub test_built_in_dcs
 	$cluster->{store}->start_on($one);
 	$cluster->is_soon(sub { join ' ', check_output($cluster) =~ /: waiting for node (\S+)$/mg },
 		'127.0.0.2 127.0.0.3', 'check names the nodes that it is waiting for');
+	$cluster->check_reports($one, 'waiting_for_node');
 
 	$cluster->start($one, $two);
 	$cluster->is_soon(sub { verdict_of($two) }, 'healthy', 'two members and a witness are healthy');
 	like(check_output($cluster), qr/^ Warning: the built-in etcd shares a device with pg_wal \(node1, node2\)$/m,
 		'check warns about the shared device');
+	$cluster->check_reports($one, qw(dcs_shares_device no_member_on_node));
 
 	$two->freeze('supervisor');
 	$cluster->is_soon(sub { verdict_of($two) }, 'degraded not_checked', 'the verdict of a stalled supervisor is not shown');

@@ -169,14 +169,17 @@ is_registered('a new coordinator, second database', $quoted_other);
 
 my $CITUS_PROBLEM = qr/metadata in database|prepared transactions|Citus(?! does not verify)|a query failed/;
 check_says(0, qr/\A(?!.*$CITUS_PROBLEM).*^Members: \d+/ms, 'check finds no problem with Citus');
+$citus->check_reports(leader_of(0), 'citus_unverified');
 
 leader_of(1)->sql("UPDATE pg_dist_node SET nodeport = 1 WHERE groupid = 2 AND noderole = 'primary'", @in);
 check_says(1, qr/stale metadata in database "citus": the primary of group 2 is .*, but pg_dist_node has \S+:1$/m, 'check reports a stale row');
 check_says(1, qr/Citus cannot connect to group 2 at \S+:1 /, 'and a node that Citus cannot connect to');
+$citus->check_reports(leader_of(1), qw(citus_metadata citus_cannot_connect));
 leader_of(1)->sql("UPDATE pg_dist_node SET nodeport = $next->{port} WHERE nodeport = 1", @in);
 
 $citus->group(2)->edit_config({ synchronous_mode => JSON::PP::false });
 check_says(2, qr/synchronous_mode is off in Citus group 2/, 'check reports that synchronous mode is off');
+$citus->check_reports(leader_of(2), 'citus_asynchronous');
 
 # --- a frozen worker, with a session that waits for it and an orphaned prepared transaction ---
 
@@ -208,5 +211,6 @@ $group->wait_until_published;
 is_registered('the former primary is back');
 
 check_says(2, qr/database "postgres" has 1 prepared transactions of Citus group 9 /, 'check reports an old prepared transaction');
+$citus->check_reports(leader_of(2), 'citus_prepared');
 
 done_testing();

@@ -40,5 +40,6 @@ $cluster->wait_for_leader;
 # check skips a server until its member key says that it is running
 $cluster->is_soon(sub { scalar(check() =~ /^node1: background worker "autoprewarm \w+" has no slot: max_worker_processes/m) },
 	1, 'check names it too', every_ms => 300);
+$cluster->check_reports($node, 'too_few_workers');
 
 done_testing();

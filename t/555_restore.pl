@@ -59,6 +59,7 @@ $cluster->wait_for('the backup is restored', sub { -e "$cluster->{gate}.reached"
 $cluster->stop_beside('restore', 'KILL');
 like($two->ctl('list'), qr/Health: (?!healthy).*restore is in progress/s, 'the verdict names the restore');
 unlike($two->ctl('list'), qr/patroni_ctl explain/, '... and does not advise an election');
+$cluster->check_reports($two, 'skipped_in_operation');
 like($one->ctl(qw(discard --force)), qr/^0 A restore is in progress/, 'the old data cannot be discarded yet');
 like($two->ctl(qw(restore --latest --force)), qr/^1 .*another target is in progress/s, 'a second restore is refused');
 $one->kill9;

@@ -109,6 +109,7 @@ do
 	if (($step // '') eq 'superuser: step 3')
 	{
 		like($primary->ctl('check'), qr/^1 .*is not complete\n.*rotate-password all.*problems: 1/s, 'check reports the unfinished change, and nothing else');
+		$cluster->check_reports($primary, 'rotation_incomplete');
 	}
 } while ($n_runs);
 like($said, qr/^Continuing.*replication: the password is changed/s, 'the command completes');

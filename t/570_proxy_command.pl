@@ -223,6 +223,7 @@ my $report = $hosts->run_on($leader, 'patroni_ctl check');
 
 like($report, qr/does not have the address of member "10.0.0.$leader"\n +patroni_ctl proxy add pgbouncer/, 'check reports a member without a file');
 like($report, qr/valid only until 2020-01-01/, 'a certificate that expires');
+$hosts->check_reports($leader, 'proxy_certificate_expires');
 like($report, qr/its certificate is not valid for db.test/, "and a node's certificate without HAProxy's name");
 like($report, qr/Warning: haproxy on 10.0.0.21 was configured by an older version/, 'it reports the files of an older version');
 unlike($report, qr/pgbouncer on 10.0.0.21 was configured/, 'and no others');

@@ -64,6 +64,7 @@ is($standby->findings->{verdict}, 'degraded', 'a failing health command is a rea
 is($cluster->leader, $leader, '... but no failover while it fails everywhere');
 unlink "$standby->{directory}/sick";
 $cluster->wait_for_leader(is => $standby);    # one that fails only on the primary does
+like($standby->wait_for_finding('replaced_for_health_command'), qr/"$leader->{name}" was replaced/, 'a note says why');
 $writer->wait_for_more(5);
 $writer->stop;
 is($cluster->lost_writes, 0, 'no acknowledged write is lost');

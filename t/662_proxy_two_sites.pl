@@ -84,6 +84,7 @@ $hosts->soon('the second site streams', qr/south +\| standby +\| streaming/, $no
 $hosts->soon("check reports that $_ knows one site", qr/^1 .*$_ on 10.0.0.3 does not have the address of member "10.0.0.2" of the other site/s, $north, 'patroni_ctl check')
   for sort keys %port;
 $hosts->soon("so does the member that reads HAProxy's servers", qr/^1 .*has no member of the other site/s, $north, 'patroni_ctl check');
+$hosts->check_reports($north, 'proxy_problem');
 $hosts->soon('the second site reports that it lacks them', qr/^1 .*the number of proxies is "0" in site "south", but "2"/s, $south, 'patroni_ctl check');
 
 add_proxy($south, add_proxy($north, "patroni_ctl proxy add $_ 10.0.0.3")) for sort keys %port;

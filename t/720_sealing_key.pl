@@ -66,6 +66,7 @@ $one->stop;
 start_with($one, 'new');
 $cluster->wait_for_leader;
 like(installed_ctl($one, 'check'), qr/rotate-password key/, 'check asks for the migration');
+like(installed_ctl($one, qw(check --format=json)), qr/"secrets_not_migrated"/, '... with its code');
 like(rotate('replication'), qr/^0 /, 'the new release rotates the password');
 ok(!opens_state($configured) && !opens_config($configured), 'the configured password opens nothing');
 ok(opens_state(key_of($one)) && opens_config(key_of($one)), 'the random key does');

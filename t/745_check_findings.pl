@@ -10,25 +10,11 @@ my $cluster = PatroniCluster->new('findings', members => 3, dcs => { LONG_LEASE,
 	parameters => { max_replication_slots => 4, max_wal_size => '32MB', min_wal_size => '32MB' });
 my ($one, $two, $three) = $cluster->nodes;
 
-sub codes
-{
-	return { map { $_->{code} => 1 } @{ JSON::PP::decode_json(($cluster->patroni_ctl('check', '--format=json'))[1]) } };
-}
-
-sub provokes
-{
-	my ($plant, @wanted) = @_;
-	my $before = codes();
-	local $Test::Builder::Level = $Test::Builder::Level + 1;
-
-	is(join(' ', grep { $before->{$_} } @wanted), '', "none of these at first: @wanted");
-	$plant->();
-	return $cluster->is_soon(sub { my $found = codes(); join ' ', grep { !$found->{$_} } @wanted }, '', '... and then all', every_ms => 500);
-}
+sub provokes { my (@arguments) = @_; return $cluster->provokes($one, @arguments); }
 
 $cluster->start;
 $cluster->settle;
-ok(codes()->{not_archived}, 'this cluster does not archive');
+$cluster->check_reports($one, 'not_archived');
 
 # The names of the files show that a certificate is from "setup".
 my $stem = "$one->{directory}/main";

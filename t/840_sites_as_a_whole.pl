@@ -93,6 +93,7 @@ reconfigure($south, sub { s/^(  pg_hba:\n( *- ))/$1$line\n$2/m });
 $hosts->soon('the line of the hint ends that', qr/^(?!.*admit).*Members: /s, $north, 'patroni_ctl check');
 like($hosts->run_on($north, 'patroni_ctl node remove --force 10.0.0.9'), qr/^0 .*Changing passwords by hand/s, 'its removal names the procedure for the passwords');
 like($hosts->run_on($north, 'patroni_ctl check'), qr/^1 .*"south" still admits 10.0.0.9, which was removed/s, 'check reports the line');
+$hosts->check_reports($north, 'site_access');
 reconfigure($south, sub { s/.*10\.0\.0\.9.*\n//; s{10\.0\.0\.1/32}{10.0.0.11/32} });
 $hosts->soon('the standby site knows that it admits no node', qr/does not admit node 10.0.0.1 /, $south, 'patroni_ctl check');
 like(declined_switchover($south), qr/WARNING: .* does not admit node 10.0.0.1 /, 'a switchover warns of that there');

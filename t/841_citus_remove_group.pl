@@ -50,7 +50,12 @@ my $config = $citus->group(2)->key('config');
 unlike($coordinator->ctl('check'), qr/has no backups/, 'no group has backups');
 $citus->group(2)->put_key('config', $config =~ s/^\{/{"backup":{"repository":"$citus->{base}\/repository"},/r);
 like($coordinator->ctl('check'), qr/^1 .*Citus group 0 has no backups, so those of group 2/s, 'only one has');
+$citus->check_reports($coordinator, 'group_differs');
 $citus->group(2)->put_key('config', $config);
+$config = $citus->group(0)->key('config');
+$citus->provokes($coordinator, sub { $citus->group(0)->put_key('config', $config =~ s/^\{/{"backup":{"repository":"$citus->{base}\/repository"},/r) },
+	'no_restore_points');
+$citus->group(0)->put_key('config', $config);
 
 # --- a group that is down ---
 

@@ -111,9 +111,11 @@ is($hosts->on(1, "$psql -c 'SELECT pg_postmaster_start_time()'"), $started, 'the
 like($hosts->run_on(2, 'patroni_ctl node list -f tsv'), qr/^0 (?:.*\nnode\d\t.*yes){3}/, 'all nodes vote');
 
 like($hosts->run_on(1, 'systemctl disable patroni_store@main; patroni_ctl check'), qr/^0 .*does not start at boot\n[^\n]*store start/s, 'check warns of a DCS that is only started');
+$hosts->check_reports(1, 'dcs_not_enabled');
 unlike($hosts->run_on(1, 'patroni_ctl store start; patroni_ctl check'), qr/Error|start at boot|was updated/, 'its hint ends that');
 like($hosts->run_on(2, "cd /usr/lib/postgresql/$major/bin; cp postgres new; mv new postgres; patroni_ctl check"), qr/^0 .*runs the former program [(]node2[)]/s,
 	'check names a member whose server was updated');
+$hosts->check_reports(2, 'server_updated');
 
 $hosts->power_off($_) for 1 .. 3;
 $hosts->boot($_) for 1 .. 3;

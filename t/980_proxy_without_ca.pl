@@ -59,6 +59,7 @@ is(join(',', $cluster->on(1, 'patroni_ctl show-config') =~ /password: \W?(\w+)/g
 $cluster->on(1, 'patroni_ctl rotate-password key --force');
 $cluster->on(2, "$add{haproxy} > /dev/null");
 like($cluster->run_on(1, 'patroni_ctl check'), qr/does not use the configuration of the last/, 'check reports a script that has not run');
+$cluster->check_reports(1, 'proxy_not_configured');
 
 my ($standby) = $cluster->standbys_of([ 1, 2 ]);
 

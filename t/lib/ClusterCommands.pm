@@ -32,6 +32,14 @@ sub ctl
 	return $self->run_on($option{node}, \%option, $option{program}, defined $file ? ('-c', $file) : (), @words);
 }
 
+# As in Fixture, with the configuration file of that node.
+sub check_json
+{
+	my ($self, $node) = @_;
+
+	return ($self->try_on($node, $ENV{PATRONI_CTL} // 'patroni_ctl', '-c', $node->{yaml}, qw(check --format=json)))[1];
+}
+
 # Assert that patroni_ctl() succeeds and that its output matches.  Returns what that does.
 sub ctl_prints
 {

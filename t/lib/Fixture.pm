@@ -7,6 +7,7 @@ package Fixture;
 use strict;
 use warnings;
 
+use JSON::PP ();
 use Test::More ();
 use Time::HiRes qw(sleep);
 
@@ -36,6 +37,38 @@ sub soon
 	return $result if Test::More::ok($result, $name);
 	Test::More::diag("last seen: '" . ($value // '') . "'\n expected: " . ($pattern // 'a true value'));
 	die $error;
+}
+
+# The output of "patroni_ctl check" as JSON, on a host.
+sub check_json { my ($self, $host) = @_; return ($self->try_on($host, 'patroni_ctl check --format=json'))[1]; }
+
+# Those of the codes that "check" reports on that node or host, in one text.
+sub reported_codes
+{
+	my ($self, $place, @codes) = @_;
+	my %is_found = map { $_->{code} => 1 } @{ JSON::PP::decode_json($self->check_json($place) || '[]') };
+
+	return join ' ', grep { $is_found{$_} } @codes;
+}
+
+# Assert that "check" soon reports all of these codes.
+sub check_reports
+{
+	my ($self, $place, @codes) = @_;
+	local $Test::Builder::Level = $Test::Builder::Level + 1;
+
+	return $self->soon("check reports @codes", qr/\A@codes\z/, sub { $self->reported_codes($place, @codes) }, every_ms => 500);
+}
+
+# The same after $plant has run.  None of them may be reported before.
+sub provokes
+{
+	my ($self, $place, $plant, @codes) = @_;
+	local $Test::Builder::Level = $Test::Builder::Level + 1;
+
+	Test::More::is($self->reported_codes($place, @codes), '', "none of these at first: @codes");
+	$plant->();
+	return $self->check_reports($place, @codes);
 }
 
 1;
