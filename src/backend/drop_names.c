@@ -12,6 +12,8 @@
 
 #include "backend/drop_names.h"
 
+#include "backend/object_access.h"
+
 #include "access/xact.h"
 #include "access/xlog.h"
 #include "access/xloginsert.h"
@@ -19,7 +21,6 @@
 #include "catalog/dependency.h"
 #include "catalog/index.h"
 #include "catalog/namespace.h"
-#include "catalog/objectaccess.h"
 #include "catalog/partition.h"
 #include "catalog/pg_class.h"
 #include "catalog/pg_control.h"
@@ -30,8 +31,6 @@
 #include "utils/lsyscache.h"
 
 #include "postgres/drop_note.h"
-
-static object_access_hook_type previous_access_hook;
 
 /* A name that cannot be converted is returned as it is, because the statement must not fail. */
 static char *
@@ -117,10 +116,7 @@ access_object(ObjectAccessType access, Oid class, Oid object, int part, void *ar
 {
 	bool is_temporary;
 
-	if (previous_access_hook != NULL)
-		previous_access_hook(access, class, object, part, argument);
-	if ((access != OAT_DROP && access != OAT_TRUNCATE) || class != RelationRelationId ||
-		part != 0 || !XLogArchivingActive() || RecoveryInProgress())
+	if (class != RelationRelationId || part != 0 || !XLogArchivingActive() || RecoveryInProgress())
 		return;
 	is_temporary = isAnyTempNamespace(get_rel_namespace(object));
 	if (access == OAT_TRUNCATE)
@@ -137,6 +133,6 @@ access_object(ObjectAccessType access, Oid class, Oid object, int part, void *ar
 void
 drop_names_init(void)
 {
-	previous_access_hook = object_access_hook;
-	object_access_hook = access_object;
+	object_access_listen(OAT_DROP, access_object);
+	object_access_listen(OAT_TRUNCATE, access_object);
 }

@@ -15,7 +15,8 @@
 
 #include "backend/extension_schema.h"
 
-#include "catalog/objectaccess.h"
+#include "backend/object_access.h"
+
 #include "catalog/pg_rewrite.h"
 #include "commands/extension.h"
 #include "executor/spi.h"
@@ -24,8 +25,6 @@
 #include "utils/snapmgr.h"
 
 #include "postgres/trust.h"
-
-static object_access_hook_type previous_access_hook;
 
 static void
 check_schema(void)
@@ -52,9 +51,7 @@ check_schema(void)
 static void
 access_object(ObjectAccessType access, Oid class, Oid object, int part, void *argument)
 {
-	if (previous_access_hook != NULL)
-		previous_access_hook(access, class, object, part, argument);
-	if (access == OAT_POST_CREATE && class == RewriteRelationId && creating_extension &&
+	if (class == RewriteRelationId && creating_extension &&
 		CurrentExtensionObject == get_extension_oid("patroni_bgw", true))
 		check_schema();
 }
@@ -63,6 +60,5 @@ access_object(ObjectAccessType access, Oid class, Oid object, int part, void *ar
 void
 extension_schema_init(void)
 {
-	previous_access_hook = object_access_hook;
-	object_access_hook = access_object;
+	object_access_listen(OAT_POST_CREATE, access_object);
 }

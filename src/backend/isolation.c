@@ -53,10 +53,11 @@ bool
 isolation_holds(void)
 {
 	FenceShared *shared = patroni_fence_shared();
-	LeasePage  *page = patroni_lease_page();
+	LeasePage *page;
 
 	if (shared == NULL || pg_atomic_read_u32(&shared->is_isolated) == 0)
 		return false;
+	page = patroni_lease_page();
 	return patroni_isolation_hold_after() >= 0 && page != NULL &&
 		commit_gate_is_held(true, page, clock_now_ms());
 }

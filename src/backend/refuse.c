@@ -32,7 +32,6 @@
 #include "access/parallel.h"
 #include "access/transam.h"
 #include "access/xact.h"
-#include "catalog/objectaccess.h"
 #include "catalog/pg_language.h"
 #include "catalog/pg_proc.h"
 #include "executor/executor.h"
@@ -49,6 +48,7 @@
 #include "backend/consistency.h"
 #include "backend/disk_full.h"
 #include "backend/fence.h"
+#include "backend/object_access.h"
 #include "backend/sequences.h"
 
 /*
@@ -169,8 +169,6 @@ static const struct StatementRule
 	{ T_ListenStmt, false, NULL, NULL }, /* nobody notifies here any more */
 };
 
-static object_access_hook_type previous_access_hook;
-
 /* Of this session. */
 static bool is_explaining;		/* plans are made ready, but not run */
 static const char *left_behind; /* by the statement that is under way, or NULL */
@@ -213,8 +211,6 @@ refuse_function(Oid function)
 static void
 access_object(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, void *argument)
 {
-	if (previous_access_hook)
-		previous_access_hook(access, class_id, object_id, sub_id, argument);
 	if (unlikely(atomic_load_explicit(disk_full_flag, memory_order_relaxed) != 0) && !is_explaining)
 		disk_full_refuse_access(access, object_id);
 	if (access != OAT_FUNCTION_EXECUTE || is_explaining || IsParallelWorker())
@@ -320,6 +316,7 @@ refuse_init(void)
 		for (size_t j = 0; j < lengthof(promising_functions); j++)
 			if (strcmp(fmgr_builtins[i].funcName, promising_functions[j]) == 0)
 				is_promising[fmgr_builtins[i].foid] = true;
-	previous_access_hook = object_access_hook;
-	object_access_hook = access_object;
+	object_access_listen(OAT_FUNCTION_EXECUTE, access_object);
+	object_access_listen(OAT_DROP, access_object);
+	object_access_listen(OAT_TRUNCATE, access_object);
 }

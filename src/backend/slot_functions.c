@@ -34,7 +34,6 @@
 #include "backend/compat.h"
 
 #include "access/xlog.h"
-#include "catalog/objectaccess.h"
 #include "catalog/pg_proc.h"
 #include "executor/execExpr.h"
 #include "executor/executor.h"
@@ -48,6 +47,7 @@
 
 #include "backend/consumer_hold.h"
 #include "backend/next_primary.h"
+#include "backend/object_access.h"
 #include "backend/record_boundary.h"
 #include "backend/slot_gate.h"
 #include "backend/slot_use.h"
@@ -57,7 +57,6 @@
 #define ARGUMENT_UPTO	   1
 #define ARGUMENTS_AT_LEAST 2
 
-static object_access_hook_type previous_access_hook;
 static ExecutorStart_hook_type previous_executor_hook;
 static ExecutorEnd_hook_type previous_end_hook;
 
@@ -246,10 +245,6 @@ start_executor(QueryDesc *query, int flags)
 static void
 access_object(ObjectAccessType access, Oid class, Oid object, int part, void *argument)
 {
-	if (previous_access_hook)
-		previous_access_hook(access, class, object, part, argument);
-	if (access != OAT_FUNCTION_EXECUTE)
-		return;
 	if (scalar_wrapper(object) != NULL)
 		has_scalar_calls = true;
 	if (object == F_PG_REPLICATION_SLOT_ADVANCE)
@@ -282,8 +277,7 @@ end_executor(QueryDesc *query)
 void
 slot_functions_init(void)
 {
-	previous_access_hook = object_access_hook;
-	object_access_hook = access_object;
+	object_access_listen(OAT_FUNCTION_EXECUTE, access_object);
 	previous_executor_hook = ExecutorStart_hook;
 	ExecutorStart_hook = start_executor;
 	previous_end_hook = ExecutorEnd_hook;

@@ -14,17 +14,16 @@
 
 #include "access/xact.h"
 #include "access/xlog.h"
-#include "catalog/objectaccess.h"
 #include "catalog/pg_database.h"
 #include "catalog/pg_db_role_setting.h"
 #include "postmaster/postmaster.h"
 #include "tcop/tcopprot.h"
 
+#include "backend/object_access.h"
 #include "backend/outcome_record.h"
 
 #define READ_ONLY "default_transaction_read_only"
 
-static object_access_hook_type previous_access_hook;
 static WriteRecord *record;
 
 static bool changes_database; /* in this transaction */
@@ -42,8 +41,6 @@ static void
 record_access(ObjectAccessType access, Oid catalog, Oid object, int column, void *argument)
 {
 	changes_database |= catalog == DatabaseRelationId || catalog == DbRoleSettingRelationId;
-	if (previous_access_hook != NULL)
-		previous_access_hook(access, catalog, object, column, argument);
 }
 
 static bool
@@ -183,7 +180,8 @@ void
 write_record_init(WriteRecord *shared)
 {
 	record = shared;
-	previous_access_hook = object_access_hook;
-	object_access_hook = record_access;
+	object_access_listen(OAT_POST_CREATE, record_access);
+	object_access_listen(OAT_POST_ALTER, record_access);
+	object_access_listen(OAT_DROP, record_access);
 	RegisterXactCallback(record_commit, NULL);
 }
