@@ -11,10 +11,14 @@ from dataclasses import dataclass, field
 
 @dataclass
 class Source:
-    """Whether each line, and each function by its first line and name, has run."""
+    """Whether each line, and each function by its first line, has run.
+
+    The functions that one macro generates, such as the accessors of records, count as one.
+    """
 
     lines: dict[int, bool] = field(default_factory=dict)
-    functions: dict[tuple[int, str], bool] = field(default_factory=dict)
+    functions: dict[int, bool] = field(default_factory=dict)
+    names: dict[int, str] = field(default_factory=dict)
 
 
 def read_sources(path: str) -> dict[str, Source]:
@@ -33,8 +37,9 @@ def read_sources(path: str) -> dict[str, Source]:
                 starts[second] = int(first)
             elif kind == "FNDA":
                 # An inline function has a copy, "FILE:NAME", in each file that uses it.
-                key = (starts[second], second.rpartition(":")[2])
-                source.functions[key] = source.functions.get(key, False) or first != "0"
+                start = starts[second]
+                source.names[start] = second.rpartition(":")[2]
+                source.functions[start] = source.functions.get(start, False) or first != "0"
             elif kind == "DA":
                 source.lines[int(first)] = second != "0"
     return {name: sources[name] for name in sorted(sources) if name.startswith(("src/", "patroni_bgw.c"))}
@@ -66,9 +71,9 @@ def main(lcov: str, listing: str) -> None:
     print_row("all", list(sources.values()))
     with open(listing, "w", encoding="utf-8") as file:
         for name, source in sources.items():
-            for (line, function), has_run in sorted(source.functions.items()):
+            for line, has_run in sorted(source.functions.items()):
                 if not has_run:
-                    print(f"{name}:{line}: {function}", file=file)
+                    print(f"{name}:{line}: {source.names[line]}", file=file)
     print(f"The functions that never ran are in {listing}.")
 
 
