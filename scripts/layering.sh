@@ -64,7 +64,7 @@ bad=$(ctl_uses "$@" | awk -v order="$ctl_order" '
 	BEGIN { for (n = split(order, folder); n > 0; n--) rank[folder[n]] = n }
 	{ from = level($1); to = level($2); line = "src/ctl/" $1 " uses " $3 }
 	from < 0 { print "src/ctl/" $1 " is in a folder that has no place in the order" }
-	from > 0 && to > from { print line ", which is above it" }
+	from > 0 && to > from { print line " of " $2 ", but a subfolder may use only those before it in: " order }
 	from == 0 && to > 0 { is_command[$1]; if ($1 !~ /^(cmd_.*|main|tree)\.c$/) print line ", but is no command" }
 	from > 0 && to == 0 { used[$2] = line }
 	$3 !~ /\// { n_symbols++ }
@@ -146,8 +146,8 @@ only_through src/ctl/store.c '\<dcs_submit\(' src/ctl
 only_through src/ctl/store_update.c '\<store_write\(' --exclude=store.c --exclude=ctl.h --exclude=cmd_cluster.c src/ctl
 
 # The fields of a record are declared, so that a misspelled one does not compile.
-only_through src/cluster/record.h \
-	'\<(text_of|number_of|has_text|is_set|json_object_(get|set|set_new|del))\([][[:alnum:]_>.-]*(plan|record|order|note), "' src
+only_through 'src/cluster/records/' \
+	'\<(text_of|number_of|has_text|is_set|json_object_(get|set|set_new|del))\([][[:alnum:]_>.-]*(plan|record|order|note|proof|operation), "' src
 
 # Each edit is given a lost race and a lost reply.
 untested=$(grep -rh -A1 '^static EditResult$' src/ctl | sed -n 's/^\(edit_[a-z_]*\)(.*/\1/p' |

@@ -733,8 +733,12 @@ print_outcome(const Ctl *ctl, const json_t *records)
 		return;
 	if (!plan_is_detached(plan))
 	{
-		begin_advice(ctl, plan_is_delta(plan) ? "To undo the restore, on a standby"
-											  : "To undo the restore");
+		if (!plan_is_delta(plan))
+			begin_advice(ctl, "To undo the restore");
+		else if (ctl->values[OPTION_CONFIG_FILE] == NULL)
+			begin_advice(ctl, "To undo the restore, on a standby");
+		else
+			begin_advice(ctl, "To undo the restore, on a standby and with its own file for -c");
 		printf(" restore --latest --timeline %u%s%s\n", (unsigned) plan_left_timeline(plan),
 			   plan_source_options(plan), plan_is_delta(plan) ? " --delta" : "");
 	}

@@ -481,8 +481,8 @@ report_no_candidate(const Planner *planner, Error *error)
 	error_detail(error, "The repository lacks the history file of that timeline, so only a backup "
 						"on the timeline itself can be used.");
 	error_hint(error,
-			   "Pass a member's file pg_wal/%08X.history to \"pgbackrest --no-archive-async "
-			   "archive-push\", or choose another timeline with --timeline.",
+			   "Choose another timeline with --timeline. If a member has the file "
+			   "pg_wal/%08X.history, pass that to \"pgbackrest --no-archive-async archive-push\".",
 			   timeline);
 	return false;
 }

@@ -177,8 +177,8 @@ find_target(Search *search, const ControlFile *control, json_t *plan, bool may_c
 	if (search->reader.is_done)
 		return plan_set_stop_lsn(plan, search->stop) == 0 || error_set(error, "out of memory");
 	error_set(error, "the target is not in the WAL that follows backup %s", plan_label(plan));
-	error_detail(error, "That WAL ends at %s (%s), and its last transaction ended at %s.", end,
-				 why.message, time);
+	error_detail(error, "The archived WAL ends at %s (%s), and its last transaction ended at %s.",
+				 end, why.message, time);
 	error_hint(error, search->name != NULL ? "Check the name, --timeline and --backup."
 										   : "Choose an earlier target, or --latest.");
 	if (search->name != NULL)
