@@ -21,6 +21,9 @@ my %forms = (
 	upgrade => [ '--to=18', 'check --to=18', qw(back finish), 'back --cancel' ],
 );
 my %value = (format => 'json', 'pool-mode' => 'session', time => '2020-01-01T10:00Z', lsn => '0/1', since => '2h', 'pgbackrest-config' => '/none');
+
+# A later release has given the subcommand this option.
+my $is_added = qr/^copy (?=.*\bdrops\b).*--timeline /;
 my $directory = tempdir(CLEANUP => 1);
 
 chmod 0755, $directory;
@@ -46,7 +49,7 @@ for my $command (sort keys %forms)
 		push @lines, $form, "$form x", "$form x y", $form =~ /(.*) /;
 		push @lines, @lines % 2 ? "$_ $form" : "$form $_" for @options;
 	}
-	my %old = map { $_ => exit_code('old', "$command $_") } @lines;
+	my %old = map { $_ => exit_code('old', "$command $_") } grep { "$command $_" !~ $is_added } @lines;
 
 	ok(@options && (grep { $_ == 1 } values %old) && (grep { $_ == 2 } values %old), "1.6.0 accepts some forms of $command, and refuses others");
 	is(join("\n", grep { exit_code('new', "$command $_") != $old{$_} } sort keys %old), '', keys(%old) . " command lines of $command are treated as before");
