@@ -171,7 +171,6 @@ sub removal
 	@nodes = (1, 2);
 	settle('with a witness that has joined after a rotation');
 	like($hosts->run_on(1, 'patroni_ctl check'), qr/a removed node still knows/, 'check reminds of it');
-	$hosts->check_reports(1, 'passwords_not_rotated');
 	$hosts->boot(3);
 	like($hosts->run_on(3, 'patroni_ctl list'), qr/^0 /, 'the removed node can still read the DCS');
 	start_client('host=10.0.0.' . leader());

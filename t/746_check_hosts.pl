@@ -51,6 +51,8 @@ provokes(sub {
 	$node->{config}{postgresql}{pg_hba} = [ @{ $node->{config}{postgresql}{pg_hba} }, 'host all all 10.0.0.0/8 scram-sha-256' ];
 	$node->reconfigure;
 }, 'superuser_without_tls');
+provokes(sub { $cluster->put_key('node_list', '{"serial": 1, "nodes": [], "removed": [{"name": "node9", "host": "127.0.0.9", "port": 2390}]}') },
+	'passwords_not_rotated');
 
 my $clock = MovedClock->new($cluster, 'check');
 $clock->set(60);
