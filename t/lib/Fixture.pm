@@ -46,7 +46,8 @@ sub check_json { my ($self, $host) = @_; return ($self->try_on($host, 'patroni_c
 sub reported_codes
 {
 	my ($self, $place, @codes) = @_;
-	my %is_found = map { $_->{code} => 1 } @{ JSON::PP::decode_json($self->check_json($place) || '[]') };
+	my $json = $self->check_json($place) or return 'no output';
+	my %is_found = map { $_->{code} => 1 } @{ JSON::PP::decode_json($json) };
 
 	return join ' ', grep { $is_found{$_} } @codes;
 }
