@@ -92,7 +92,10 @@ my @parts = (
 		on('patroni-tuned', switchover => 3, postmaster => 3, host => 3, dead => 3),
 	],
 	fastest => [ map { on($_, switchover => 3, postmaster => 3, dead => 3, host => 3) } qw(ours repmgr-fast auto_failover-fast) ],
-	large => [ map { on("$_-large", switchover => 3, postmaster => 3) } qw(ours floor patroni) ],
+	large => [
+		step('ours-large floor-large', {}, postmaster => 7, switchover => 7),
+		on('patroni-large', switchover => 3, postmaster => 3),
+	],
 	layouts => [
 		pools('ours-witness', cut => 3, dead => 3),
 		pools('ours-logical', switchover => 3, consumer => 3, stalled => 3),

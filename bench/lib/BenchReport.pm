@@ -217,6 +217,7 @@ sub ratios
 	my $kills = $self->{series}{'ours-setup.postmaster'};
 	my @rows = map { $self->outage_ratio_row("$self->{titles}{$_}, over the floor", "ours-setup.$_", "floor.$_") } qw(switchover postmaster);
 
+	push @rows, $self->outage_ratio_row("large cluster, $self->{titles}{$_}, over the floor", "ours-large.$_", "floor-large.$_") for qw(switchover postmaster);
 	push @rows, $self->outage_ratio_row('switchover, over the previous release', 'ours-setup.switchover', 'ours-previous.switchover'),
 	  $self->ratio_row('postmaster killed, the slowest pool over this client', [qw(ours-hosts.pool-postmaster local_ms)], [qw(ours-setup.postmaster gap_ms)]);
 	push @rows, $self->ratio_row("$self->{titles}{$_}, the slowest pool over the previous release", [ "ours-hosts.$_", 'local_ms' ],
