@@ -31,6 +31,9 @@
 #define OPERATION_PAUSE_OWNED	"owned"
 #define OPERATION_PAUSE_ENDED	"ended"
 
+/* The message of a canceled operation begins with this.  patroni_ctl prints what follows it. */
+#define OPERATION_CANCELED_TEXT "canceled by an operator"
+
 typedef enum OperationId
 {
 	OPERATION_RESTORE,

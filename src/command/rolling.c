@@ -289,7 +289,7 @@ rolling_cancel(const ClusterView *view, const char *operation, int64_t wall_ms, 
 	if (rolling_has_agents(record) && operation_message(record)[0] != '\0')
 		operation_set_cancel(record, true);
 	else
-		rolling_end(record, "canceled", "canceled by an operator", wall_ms);
+		rolling_end(record, "canceled", OPERATION_CANCELED_TEXT, wall_ms);
 	return record_to_text(record, answer);
 }
 

@@ -167,7 +167,7 @@ static int
 report_end(const json_t *record, const OperationWords *words)
 {
 	const char *name = rolling_name(operation_operation(record));
-	const char *aftermath = text_after(operation_message(record), "canceled by an operator");
+	const char *aftermath = text_after(operation_message(record), OPERATION_CANCELED_TEXT);
 
 	if (operation_state_is(record, "done"))
 	{

@@ -8,6 +8,7 @@
 
 #include <string.h>
 
+#include "cluster/operations.h"
 #include "cluster/records/operation.h"
 #include "cluster/records/restore_plan.h"
 #include "cluster/text.h"
@@ -129,7 +130,7 @@ conclude_undone(const PhaseRecord *phases, const Phase *last, PhaseEnd *end)
 	bool has_stopped = strcmp(last->name, "withdraw") != 0;
 	bool is_discarded = record.stopped_at[0] != '\0' && !is_set(record.keeps, record.restoring);
 
-	append(end, "%s", problem != NULL ? problem : "canceled by an operator");
+	append(end, "%s", problem != NULL ? problem : OPERATION_CANCELED_TEXT);
 	/* the record has only the problems of the other groups, also those of their return */
 	json_object_foreach(phases->groups != NULL ? phases->problems : NULL, other, value)
 	{

@@ -11,6 +11,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "cluster/operations.h"
 #include "cluster/records/operation.h"
 #include "cluster/text.h"
 #include "postgres/postgres_files.h"
@@ -78,7 +79,7 @@ conclude(const PhaseRecord *record, const Phase *last, PhaseEnd *end)
 	if (is_undone && record->is_canceled)
 	{
 		end->state = "canceled";
-		snprintf(end->message, sizeof(end->message), "canceled by an operator");
+		snprintf(end->message, sizeof(end->message), OPERATION_CANCELED_TEXT);
 	}
 	else if (problem != NULL)
 		snprintf(end->message, sizeof(end->message), "%s; %s", outcome, problem);
