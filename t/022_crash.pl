@@ -61,6 +61,20 @@ for my $round (1 .. 2)
 	$writer->wait_for_more;    # after the loss of the postmaster writing goes on and all members stream
 }
 
+# --- the postmaster, while two of its children are stuck ---
+
+$leader = $cluster->leader;
+my @stuck = split /\n/, $leader->sql(q{SELECT pid FROM pg_stat_activity WHERE backend_type IN ('background writer', 'autovacuum launcher')});
+my $offset = $leader->log_size;
+
+is(kill('STOP', @stuck), 2, 'two server processes are stopped');
+$leader->kill9_part('postmaster');
+$leader->soon_logs('the end of the WAL is found although they were stuck', qr/search for the end of WAL completed/, $offset);
+is(scalar(grep { PatroniCluster::is_alive($_) } @stuck), 0, 'both were killed first, because they could have written WAL');
+like($leader->log_text($offset), qr/terminating \d+ processes that outlived their postmaster/, 'the log says so');
+$writer->wait_for_acks(50, after_us => PatroniCluster::now_us());
+$cluster->settle;
+
 # --- the whole node ---
 
 $leader = $cluster->leader;

@@ -290,7 +290,7 @@ agent_stop_server(const char *data_directory, int signal_number, int timeout_ms,
 	ControlFile control;
 
 	signal_postmaster(data_directory, signal_number);
-	while (agent_server_runs(data_directory) || postmaster_orphans(data_directory, 0) > 0)
+	while (agent_server_runs(data_directory) || postmaster_find_orphan(data_directory, 0) > 0)
 	{
 		if (control_file_load(data_directory, &control, NULL) &&
 			control.state == HA_CONTROL_IN_CRASH_RECOVERY)

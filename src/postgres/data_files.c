@@ -128,7 +128,8 @@ check_directory(const char *data_directory, Error *error)
 	if (strcmp(real, "/") == 0)
 		return error_set(error, "data directory \"%s\" is the root directory", data_directory);
 	if ((postmaster_file_read(data_directory, &file) &&
-		 postmaster_is_alive(data_directory, file.pid)) || postmaster_orphans(data_directory, 0) > 0)
+		 postmaster_is_alive(data_directory, file.pid)) ||
+		postmaster_find_orphan(data_directory, 0) > 0)
 		return error_set(error, "a server is running in data directory \"%s\"", data_directory);
 	return true;
 }

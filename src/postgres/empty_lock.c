@@ -51,8 +51,8 @@ remove_if_empty(const char *data_directory, const char *path, void (*removed)(co
 	if (!is_own_and_empty(path, &before))
 		return;
 	poll(NULL, 0, WRITE_MS);
-	/* postmaster_orphans() counts all server processes, unless a postmaster has a valid file */
-	if (postmaster_orphans(data_directory, 0) == 0 && is_own_and_empty(path, &after) &&
+	/* postmaster_find_orphan() finds any server process, unless a postmaster has a valid file */
+	if (postmaster_find_orphan(data_directory, 0) == 0 && is_own_and_empty(path, &after) &&
 		after.st_ino == before.st_ino && unlink(path) == 0)
 		removed(path);
 }

@@ -91,8 +91,7 @@ extern bool postmaster_is_alive(const char *data_directory, pid_t pid);
 /* Promotion as pg_ctl and pg_promote() do it: the signal file, then SIGUSR1. */
 extern bool postmaster_promote(const char *data_directory, pid_t postmaster, Error *error) MUST_CHECK;
 extern bool postmaster_reload(pid_t postmaster, Error *error) MUST_CHECK;
-/* Server processes of this directory that outlived their postmaster; returns how many
- * there are and sends each the signal (0 = none, and count no further than 1). */
-extern int	postmaster_orphans(const char *data_directory, int signal);
+extern pid_t postmaster_find_orphan(const char *data_directory, pid_t known);
+extern int postmaster_signal_orphans(const char *data_directory, int signal);
 
 #endif							/* PATRONI_POSTGRES_POSTGRES_DIR_H */

@@ -9,7 +9,6 @@
  */
 #include "postgres/postgres_dir.h"
 
-#include <ctype.h>
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -184,44 +183,74 @@ postmaster_reload(pid_t postmaster, Error *error)
 	return true;
 }
 
-/*
- * Server processes without postmaster.  A process whose parent is a server
- * process has one, and the process that postmaster.pid names is one, unless
- * it is itself the child of a stranger and the file is stale: the caller must
- * know that no postmaster is alive before it sends a signal.  With signal 0 the result is
- * 0 or 1: callers poll, and hundreds of exiting backends need the CPU.
- */
-int
-postmaster_orphans(const char *data_directory, int signal)
+/* Identify the data directory.  False if it is missing, or if its postmaster is running. */
+static bool
+may_have_orphans(const char *data_directory, struct stat *directory)
 {
-	struct stat directory;
 	PostmasterFile file;
-	DIR		   *proc;
-	struct dirent *entry;
-	int			count = 0;
-	bool		has_file = postmaster_file_read(data_directory, &file);
 
-	if (stat(data_directory, &directory) != 0)
-		return 0;
-	if (has_file && postmaster_is_alive(data_directory, file.pid))
-		return 0;
-	proc = opendir("/proc");
-	if (proc == NULL)
-		return 0;
+	if (postmaster_file_read(data_directory, &file) &&
+		postmaster_is_alive(data_directory, file.pid))
+		return false;
+	return stat(data_directory, directory) == 0;
+}
+
+/* The next server process of that directory in a listing of /proc, or 0 at its end. */
+static pid_t
+next_server_process(DIR *proc, const struct stat *directory)
+{
+	pid_t self = getpid();
+	struct dirent *entry;
+
 	while ((entry = readdir(proc)) != NULL)
 	{
-		pid_t		pid;
+		pid_t pid = (pid_t) atoi(entry->d_name);
 
-		if (!isdigit((unsigned char) entry->d_name[0]))
-			continue;
-		pid = (pid_t) atoi(entry->d_name);
-		if (pid == getpid() || !is_server_process(pid, &directory))
-			continue;
-		count++;
-		if (signal == 0)
-			break;
-		kill(pid, signal);
+		if (pid > 0 && pid != self && is_server_process(pid, directory))
+			return pid;
 	}
+	return 0;
+}
+
+/*
+ * A server process of this directory that has no postmaster, or 0 if there is none.
+ *
+ * A caller that polls passes the previous result as "known", and otherwise 0.  While that process
+ * remains, /proc is not listed again, which would take CPU time from hundreds of exiting backends.
+ */
+pid_t
+postmaster_find_orphan(const char *data_directory, pid_t known)
+{
+	struct stat directory;
+	DIR *proc;
+	pid_t found;
+
+	if (!may_have_orphans(data_directory, &directory))
+		return 0;
+	if (known > 0 && is_server_process(known, &directory))
+		return known;
+	if ((proc = opendir("/proc")) == NULL)
+		return 0;
+	found = next_server_process(proc, &directory);
+	closedir(proc);
+	return found;
+}
+
+/*
+ * Send a signal to all such processes, and return their number.  A postmaster that a stale
+ * postmaster.pid does not name would get it too, so the caller must know that none is running.
+ */
+int
+postmaster_signal_orphans(const char *data_directory, int signal)
+{
+	struct stat directory;
+	DIR *proc;
+	int count = 0;
+
+	if (!may_have_orphans(data_directory, &directory) || (proc = opendir("/proc")) == NULL)
+		return 0;
+	for (pid_t pid; (pid = next_server_process(proc, &directory)) != 0; count++)
+		kill(pid, signal);
 	closedir(proc);
 	return count;
 }

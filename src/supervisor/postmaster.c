@@ -54,6 +54,7 @@ struct Postmaster
 	int64_t		since_ms;
 	int64_t		orphans_since_ms;	/* 0 = none seen */
 	bool		orphans_told;	/* to end */
+	pid_t orphan;				/* the one that was last found, or 0 */
 	char		last_end[100];
 };
 
@@ -442,7 +443,8 @@ postmaster_kill_orphans(Postmaster *postmaster)
 
 	if (postmaster->pid > 0)
 		return 0;
-	count = postmaster_orphans(postmaster->paths.data_dir, 0);
+	postmaster->orphan = postmaster_find_orphan(postmaster->paths.data_dir, postmaster->orphan);
+	count = postmaster->orphan != 0;
 	if (count == 0 || postmaster->orphans_since_ms == 0)
 	{
 		postmaster->orphans_since_ms = count == 0 ? 0 : now_ms;
@@ -451,7 +453,7 @@ postmaster_kill_orphans(Postmaster *postmaster)
 	else if (!postmaster->orphans_told && now_ms - postmaster->orphans_since_ms >= ORPHAN_QUIT_AFTER_MS)
 	{
 		char		message[120];
-		int n_signaled = postmaster_orphans(postmaster->paths.data_dir, SIGQUIT);
+		int n_signaled = postmaster_signal_orphans(postmaster->paths.data_dir, SIGQUIT);
 
 		snprintf(message, sizeof(message),
 				 "terminating %d processes that outlived their postmaster", n_signaled);
@@ -459,6 +461,6 @@ postmaster_kill_orphans(Postmaster *postmaster)
 		postmaster->orphans_told = true;
 	}
 	else if (now_ms - postmaster->orphans_since_ms > ORPHAN_KILL_AFTER_MS)
-		postmaster_orphans(postmaster->paths.data_dir, SIGKILL);
+		postmaster_signal_orphans(postmaster->paths.data_dir, SIGKILL);
 	return count;
 }
