@@ -52,7 +52,8 @@ for my $round (1 .. 2)
 # --- one that is interrupted ---
 
 # In the place of pg_rewind: stops and waits before it changes anything, or after
-# it has emptied the files that it is about to copy, or gets out of the way.
+# it has emptied the files that it is about to copy, or gets out of the way.  With "refused",
+# one run of the real program uses a port on which nothing listens.
 my $control = "$cluster->{base}/rewind";
 PatroniCluster::spew("$cluster->{base}/pg_rewind", <<"END");
 #!/bin/sh
@@ -62,6 +63,10 @@ case "\$(cat $control)" in
 		echo "pg_rewind: need to copy 9 MB (total source directory size is 99 MB)"
 		while [ "\$1" != -D ]; do shift; done
 		truncate -s 0 "\$2"/pg_wal/0* "\$2"/pg_xact/* ;;
+	refused)
+		echo 'go on' > $control
+		for word; do case \$word in --source-server=*) source=\$word ;; esac; done
+		exec pg_rewind "\$@" "\$source port=1" ;;
 	*) exec pg_rewind "\$@" ;;
 esac
 touch $control.waits
@@ -102,6 +107,17 @@ sub lose
 
 	$leader->kill9;
 	return $cluster->wait_for_leader(not => $leader);
+}
+
+{
+	my ($old) = diverge('refused');
+	my $offset = $old->log_size;
+
+	PatroniCluster::spew($control, 'refused');
+	chmod 0666, $control;
+	$old->start;
+	$old->soon_logs('a pg_rewind that could not connect is retried', qr/pg_rewind failed.*Connection refused.*pg_rewind completed/s, $offset);
+	$cluster->settle;
 }
 
 {

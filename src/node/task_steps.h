@@ -44,7 +44,7 @@ typedef struct Rewind
 	bool ends_by_fork;	  /* not shut down, and no WAL here is beyond the leader's history */
 	bool leader_has_checkpoint; /* of its timeline: pg_rewind goes by that */
 	RewindEnd end;
-	bool leader_is_well; /* after a failure: it answers, and is a primary */
+	bool leader_is_well; /* after a failure: it has responded throughout, and is a primary */
 
 	HaTaskOutcome outcome;
 	Error why;

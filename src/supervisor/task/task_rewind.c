@@ -87,6 +87,33 @@ is_login_rejected(const Error *error)
 }
 
 /*
+ * Has pg_rewind failed to get or keep its connection, for a reason that passes?  The leader may
+ * respond again by the time it is asked.  The texts are libpq's and the server's.
+ */
+static bool
+is_connection_lost(const Error *error)
+{
+	static const char *const messages[] = {
+		"timeout expired",
+		"Connection refused",
+		"could not receive data from server",
+		"could not send data to server",
+		"server closed the connection",
+		"SSL SYSCALL error",
+		"SSL connection has been closed",
+		"terminating connection",
+		"the database system is",
+		"too many clients",
+		"connection slots are reserved",
+	};
+
+	for (size_t i = 0; i < sizeof(messages) / sizeof(messages[0]); i++)
+		if (strstr(error->message, messages[i]) != NULL)
+			return true;
+	return false;
+}
+
+/*
  * The outcome after an error that only an operator can correct.  It counts as a failed rewind if
  * a clone may follow.  Otherwise the rewind is retried, and succeeds after the correction.
  */
@@ -324,7 +351,8 @@ run_rewind(TaskWork *work, Rewind *rewind)
 	else
 	{
 		rewind->end = work->has_changed_files ? REWIND_HALF_WAY : REWIND_REFUSED;
-		rewind->leader_is_well = !task_is_cancelled() && task_ask_leader(work, &again, &error) &&
+		rewind->leader_is_well = !task_is_cancelled() && !is_connection_lost(&rewind->why) &&
+								 task_ask_leader(work, &again, &error) &&
 								 !again.leader_is_in_recovery;
 	}
 	common_wal_forget(dir);
