@@ -1,5 +1,6 @@
 # run as root
 # A table that grows stops the writes while the standbys still run, but one standby that is too small does not.
+# A full standby refuses "reinit" at once.
 
 use strict;
 use warnings;
@@ -90,5 +91,17 @@ $cluster->soon('with ample space on another standby, writes are accepted', sub {
 occupy($fuller, SmallDisks::free_mb($fuller) - 3) if SmallDisks::free_mb($fuller) > 3;
 $cluster->soon('the small standby is reported', sub { (finding('disk_nearly_full') . finding('disk_full')) =~ /$fuller->{name}/ });
 is($leader->error_of($megabyte), '', "... and does not stop the primary: $_ MB") for 1 .. 5;
+
+# A running server could free a few blocks, and during a pause it is not started again.
+$cluster->ctl_prints('the cluster is paused', qr/Success/, qw(pause --wait));
+$fuller->kill9_part('postmaster') if $fuller->pids('postmaster');
+system('dd', 'if=/dev/zero', 'of=' . other_file($fuller), qw(bs=4k oflag=append conv=notrunc status=none));
+my $offset = $fuller->log_size;
+my @reinit = (qw(reinit --force --wait), $cluster->{scope}, $fuller->{name});
+
+like($leader->ctl(@reinit), qr/^1 .*was not reinitialized.*the volume is full; free 1 MB on it/s, 'reinit of a full standby fails with the remedy');
+unlike($fuller->log_text($offset), qr/reading all data of/, '... before it has read the primary');
+unlink other_file($fuller);
+like($leader->ctl(@reinit), qr/^0 .*Reinitialize is completed/s, '... and succeeds when there is space');
 
 done_testing();

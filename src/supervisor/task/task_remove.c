@@ -132,6 +132,20 @@ require_removable(TaskWork *work, const char *method)
 	fail(work, HA_TASK_IMPOSSIBLE, &error);
 }
 
+/*
+ * Ends the task unless the member's own files can be saved.  That is done only after the source has
+ * been read, which can take hours.  A command gets the refusal, and an automatic clone is retried.
+ */
+static void
+require_own_files(TaskWork *work)
+{
+	Error error;
+
+	error_clear(&error);
+	if (!member_files_check(work->settings, false, &error))
+		fail(work, work->request->is_commanded ? HA_TASK_IMPOSSIBLE : HA_TASK_FAILED, &error);
+}
+
 static void __attribute__((noreturn)) give_up(Removal *removal, HaTaskOutcome outcome, Error *error)
 {
 	task_replace_clean(removal->work);
@@ -366,6 +380,7 @@ task_protect_rewound(TaskWork *work, const char *method)
 				work->settings->data_dir);
 	snprintf(removal.method, sizeof(removal.method), "%s", method);
 	require_removable(work, method);
+	require_own_files(work);
 	replace_or_clear(&removal);
 }
 
@@ -457,6 +472,7 @@ task_remove_data(TaskWork *work)
 		removal.facts.content = DISCARD_UNFINISHED_COPY;
 	if (request->is_delta)
 		overwrite_now(&removal);
+	require_own_files(work);
 	if (request->source_url[0] != '\0')
 	{
 		removal.of_source.member = request->source;
