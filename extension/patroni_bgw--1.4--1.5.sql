@@ -11,10 +11,14 @@ CREATE VIEW patroni.summary (item, value)
 AS WITH state (status, health, reason) AS MATERIALIZED (
        SELECT s.status, s.status -> 'health', s.status -> 'health' -> 'reasons' -> 0
          FROM patroni.status() AS s (status)
-   ), member (name, is_leader, is_up, state, key) AS (
+   ), member (name, is_leader, is_up, is_stale, state, key) AS (
        SELECT h.value ->> 'name',
               (h.value ->> 'is_leader')::pg_catalog.bool,
               (h.value ->> 'is_up')::pg_catalog.bool,
+              -- a leader whose lease has expired may be cut off from the others
+              h.value ->> 'name' <> state.status -> 'node' ->> 'name'
+                  AND state.health -> 'reasons' @> pg_catalog.jsonb_build_array(pg_catalog.jsonb_build_object(
+                          'code', 'leader_read_only', 'member', state.status -> 'node' ->> 'name')),
               h.value ->> 'state',
               k.value
          FROM state,
@@ -41,14 +45,14 @@ AS WITH state (status, health, reason) AS MATERIALIZED (
                   (9, 'details', CASE WHEN health -> 'reasons' -> 1 IS NOT NULL
                                       THEN 'the view patroni.finding has further reasons'
                                       WHEN health -> 'notes' -> 0 IS NOT NULL
-                                      THEN 'the view patroni.finding has notes'
+                                      THEN 'the view patroni.finding has other findings'
                                  END)
               ) AS l (section, item, value)
        UNION ALL
        SELECT CASE WHEN is_leader THEN 7 ELSE 8 END,
               name,
               CASE WHEN is_leader THEN 'leader' WHEN is_up THEN 'standby' ELSE 'member' END,
-              name || ': ' || pg_catalog.concat_ws(', ',
+              name || CASE WHEN is_up AND is_stale THEN ': last seen ' ELSE ': ' END || pg_catalog.concat_ws(', ',
                   CASE WHEN is_up THEN COALESCE(key ->> 'state', state) ELSE state END,
                   CASE WHEN is_up AND key ->> 'role' IN ('sync_standby', 'quorum_standby') THEN 'synchronous' END,
                   CASE WHEN is_up AND pg_catalog.jsonb_typeof(key -> 'replay_lag') = 'number'

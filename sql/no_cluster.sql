@@ -50,3 +50,14 @@ SELECT patroni.failover(NULL);
 CREATE TABLE unfenced (i int);
 INSERT INTO unfenced VALUES (1);
 DROP TABLE unfenced;
+
+-- a leader whose lease has expired does not show the other members' keys as current
+BEGIN;
+CREATE OR REPLACE FUNCTION patroni.status() RETURNS jsonb LANGUAGE sql RETURN '{
+  "node": {"name": "a"},
+  "health": {"reasons": [{"code": "leader_read_only", "member": "a"}],
+             "members": [{"name": "a", "is_leader": true, "is_up": true, "state": "running"},
+                         {"name": "b", "is_leader": false, "is_up": true, "state": "running"}]},
+  "cluster": {"members": [{"name": "b", "state": "streaming"}]}}'::jsonb;
+SELECT * FROM patroni.summary;
+ROLLBACK;

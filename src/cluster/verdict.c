@@ -199,6 +199,18 @@ lacks_witness(const VerdictFacts *facts)
 	return facts->sites != NULL && facts->sites->problem != NULL;
 }
 
+/* A leader that is cut off notices its expired lease long before it gives up on the DCS. */
+static const char *
+hint_for_read_only(const VerdictFacts *facts)
+{
+	if (!facts->is_dcs_reachable)
+		return verdict_hint_for_dcs(facts);
+	if (facts->is_leader_fenced)
+		return "Another member may have been promoted, so ask on another node before you "
+			   "intervene. Read the log on this node: journalctl -u patroni_supervisor@main";
+	return SEE_ITS_LOG;
+}
+
 /* The leader has responded, and its server is running. */
 static Writes
 judge_running_leader(Judgement *judgement)
@@ -217,8 +229,7 @@ judge_running_leader(Judgement *judgement)
 	else if (facts->is_leader_fenced ||
 			 member_role_from_name(text_of(status, "role")) != ROLE_PRIMARY)
 		verdict_add(
-			judgement, REASON_LEADER_READ_ONLY, name,
-			facts->is_dcs_reachable ? SEE_ITS_LOG : verdict_hint_for_dcs(facts),
+			judgement, REASON_LEADER_READ_ONLY, name, hint_for_read_only(facts),
 			"leader \"%s\" refuses writes: its lease has expired, or it is not promoted yet", name);
 	else if (commits_are_blocked(facts) && lacks_witness(facts))
 		verdict_add(judgement, REASON_COMMITS_BLOCKED, name, NULL,

@@ -545,6 +545,16 @@ hint_of(const char *code)
 }
 
 static void
+test_fenced_leader_may_be_replaced(void **state)
+{
+	(void) state;
+	leader_says("{\"state\":\"running\",\"role\":\"replica\"}");
+	assert_null(strstr(hint_of("leader_read_only"), "another node"));
+	facts.is_leader_fenced = true;
+	assert_non_null(strstr(hint_of("leader_read_only"), "ask on another node"));
+}
+
+static void
 test_missing_wal(void **state)
 {
 	(void) state;
@@ -998,6 +1008,7 @@ main(void)
 		TEST(test_citus_groups),
 		TEST(test_standby_site_without_leader),
 		TEST(test_pause),
+		TEST(test_fenced_leader_may_be_replaced),
 		TEST(test_missing_wal),
 		TEST(test_stopped_cluster),
 		TEST(test_standby_cluster),
