@@ -143,8 +143,8 @@ conclude_undone(const PhaseRecord *phases, const Phase *last, PhaseEnd *end)
 		append(end, "Member \"%s\" has not returned to the old data yet", late);
 	else if (is_discarded)
 		append(end,
-			   "The old data of member \"%s\" was discarded; any other members have returned to "
-			   "theirs",
+			   "The old data of member \"%s\" was discarded. Any other members have returned to "
+			   "theirs, and this one is rebuilt as soon as they have a primary",
 			   record.restoring);
 	else
 	{

@@ -20,7 +20,8 @@
 #define DOWN_DETAIL \
 	"\"dcs\" and \"all\" need every node, because they lock out those that miss the change."
 #define DOWN_HINT \
-	"Start the node, or remove it with \"patroni_ctl node remove\".  Then run this command again."
+	"Start the node, or use \"patroni_ctl node replace\" or \"patroni_ctl node remove\".  Then " \
+	"run this command again."
 
 static bool
 uses_built_in_dcs(const Rotate *rotate)
