@@ -181,6 +181,17 @@ backup_leader(const BackupFacts *facts)
 	return facts->view->has_leader ? cluster_find_member(facts->view, facts->view->leader) : NULL;
 }
 
+/* The name of the archived segment that is known to be damaged, borrowed; "" if there is none. */
+const char *
+backup_damaged_segment(const BackupFacts *facts)
+{
+	const json_t *damaged = backup_state_get(facts, "damaged");
+
+	return strcmp(text_of(damaged, "system_id"), facts->view->system_identifier) == 0
+			   ? text_of(damaged, "segment")
+			   : "";
+}
+
 /* The position before which the leader reports missing WAL; 0 if it does not. */
 Lsn
 backup_archive_gap(const BackupFacts *facts)
@@ -632,7 +643,10 @@ judge_archive(const BackupFacts *facts, json_t *reasons)
 		add_reason(
 			reasons, REASON_ARCHIVE_GAP, NULL,
 			"A backup follows automatically. To take it now: patroni_ctl backup now",
-			json_sprintf("the repository lacks WAL segment %s: nothing after it can be restored",
+			json_sprintf("the repository %s WAL segment %s: nothing after it can be restored",
+						 strcmp(missing_segment(facts), backup_damaged_segment(facts)) == 0
+							 ? "has a damaged"
+							 : "lacks",
 						 missing_segment(facts)));
 	json_object_foreach(backup_state_get(facts, "notes"), label, note)
 	{

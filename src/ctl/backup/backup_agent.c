@@ -488,7 +488,8 @@ begin_repository(BackupAgent *agent)
 	static const char *const names[] = { "system_id",	"backups",	"omitted",		"notes",
 										 "running",		"failure",	"members",		"role",
 										 "other_owner", "found",	"expiry",		"archive",
-										 "source",		"first_at", "verification", "abandoned" };
+										 "source",		"first_at", "verification", "abandoned",
+										 "damaged" };
 	json_t *patch = json_pack("{s:s}", "repository", backup_repository(&agent->settings));
 
 	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)

@@ -88,6 +88,35 @@ backup_patch(BackupSession *session, json_t *patch)
 		   ctl_refuse("could not write the DCS key \"" BACKUP_KEY "\": %s", error.message);
 }
 
+/*
+ * Record a damaged segment of this cluster's archive, so that the leader's next survey reports a gap
+ * and a backup follows.  "damage" is a Recovery's, and is freed; it is empty if nothing was found.
+ * Invalidates what was borrowed from the store's view.  A failure is only a warning.
+ */
+void
+backup_report_damage(Store *store, json_t *damage)
+{
+	json_auto_t *found = damage;
+	json_auto_t *state = NULL;
+	json_auto_t *patch = NULL;
+	const char *text;
+	Error error;
+
+	if (json_object_size(found) == 0 || (text = store_find(store, BACKUP_KEY).value) == NULL)
+		return;
+	state = json_loads(text, 0, NULL);
+	if (strcmp(text_of(state, "repository"), text_of(found, "repository")) != 0 ||
+		strcmp(text_of(json_object_get(state, "archive"), "system_id"),
+			   text_of(found, "system_id")) != 0)
+		return;
+	patch = json_pack("{s:{s:s, s:s}, s:{s:i}}", "damaged", "system_id",
+					  text_of(found, "system_id"), "segment", text_of(found, "segment"), "archive",
+					  "checked_at", 0);
+	if (store_patch(store, BACKUP_KEY, patch, &error) != DCS_DONE)
+		ctl_warn("could not record that segment %s is damaged: %s", text_of(found, "segment"),
+				 error.message);
+}
+
 /* Ask the leader for a backup that begins after now.  Returns the request's number; 0 on failure. */
 int64_t
 backup_request(BackupSession *session, bool is_full)

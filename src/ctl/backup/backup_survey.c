@@ -415,6 +415,9 @@ survey_database(Survey *survey, const json_t *info, const json_t *database, json
 	json_object_clear(survey->histories);
 	if (!list_directory(survey, "", error))
 		return false;
+	if (survey->is_current)
+		wal_listing_remove(&survey->listing,
+						   backup_damaged_segment(&survey->agent->session->facts));
 	json_array_foreach(backups, i, backup)
 	{
 		const char *label = text_of(backup, "label");

@@ -31,6 +31,30 @@ archive_reader_report(void *reader, int percent)
 	return self->recovery->progress(self->recovery->context, text);
 }
 
+/* The repository has the current segment, but its content is invalid. */
+static void
+note_damage(const ArchiveReader *reader)
+{
+	json_object_update_missing_new(reader->recovery->damage,
+								   json_pack("{s:s, s:s, s:s}", "repository",
+											 backup_repository(reader->source), "system_id",
+											 plan_identifier(reader->recovery->plan), "segment",
+											 reader->segment));
+}
+
+/*
+ * Could pgBackRest fetch the segment, but not decrypt or decompress it?  Its archive-get then says
+ * "unable to get SEGMENT: repo1: FILE [TYPE] MESSAGE".
+ */
+static bool
+tells_of_damage(const Error *error)
+{
+	const char *cause = strstr(error->message, "unable to get ");
+
+	return cause != NULL &&
+		   (strstr(cause, "[FormatError]") != NULL || strstr(cause, "[CryptoError]") != NULL);
+}
+
 /* An error that names the local copy says nothing about the archive.  Returns false. */
 static bool
 report_failure(ArchiveReader *reader, Error *error)
@@ -42,6 +66,8 @@ report_failure(ArchiveReader *reader, Error *error)
 	{
 		const Error cause = *error;
 
+		if (tells_of_damage(error))
+			note_damage(reader);
 		error_wrap(error, "could not read segment %s", reader->segment);
 		error_hint(error,
 				   "%s%sIf that cannot be repaired, \"restore --latest --accept-data-loss\" ends "
@@ -159,5 +185,8 @@ archive_reader_next(ArchiveReader *reader, Error *error)
 		scan->position = reader->branch;
 		return false;
 	}
+	/* other readers may begin at a guessed position, or read on to see where the WAL ends */
+	if (!ok && scan->checks_crc)
+		note_damage(reader);
 	return ok || error_set(error, "segment %s is damaged", reader->segment);
 }

@@ -423,12 +423,14 @@ create_one(Ctl *ctl, const char *name, json_t *plan)
 					.context = &run.progress_ms,
 					.space_hint =
 						"Choose another disk with --directory, or one database with --database.",
-					.warnings = json_array() };
+					.warnings = json_array(),
+					.damage = json_object() };
 	ok = backup_load_settings(ctl, run.group->config, &run.settings) &&
 		 restore_choose_source(ctl, cluster, &run.settings, plan) && create(&run, name);
 	if (run.log_fd >= 0)
 		close(run.log_fd);
 	copy_close(&run.copy);
+	backup_report_damage(cluster->store, run.recovery.damage);
 	json_decref(run.recovery.warnings);
 	settings_free(&run.settings);
 	cluster_unload(cluster);

@@ -539,12 +539,14 @@ copy_drops(Ctl *ctl, int64_t since_us, json_t *request)
 	listing.recovery =
 		(Recovery){ .plan = json_pack("{s:{s:s}}", KEY_OF(plan, request), "kind", "latest"),
 					.progress = show_progress,
-					.context = &listing };
+					.context = &listing,
+					.damage = json_object() };
 	json_object_update_missing(plan_request(listing.recovery.plan), request);
 	listing.reader = (ArchiveReader){ .recovery = &listing.recovery, .source = &listing.source };
 	ok = backup_load_settings(ctl, cluster->groups[0].config, &listing.source) &&
 		 restore_choose_source(ctl, cluster, &listing.source, listing.recovery.plan) &&
 		 list(&cluster->groups[0], &listing);
+	backup_report_damage(cluster->store, listing.recovery.damage);
 	PQfinish(listing.primary);
 	wal_drops_free(&listing.drops);
 	free(listing.reader.scan.buffer);

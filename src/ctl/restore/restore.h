@@ -64,6 +64,7 @@ typedef struct Recovery
 
 	char last_commit[64]; /* result: its time; "" = none was replayed */
 	json_t *warnings;	  /* result: texts are appended to the caller's array */
+	json_t *damage;		  /* result: the caller's object for backup_report_damage(), or NULL */
 } Recovery;
 
 /* cmd_restore.c */

@@ -80,7 +80,8 @@ begin_recovery(Restore *restore, Settings *settings)
 						  .progress = restore_show_progress,
 						  .context = restore,
 						  .is_delta = restore_reuses_files(restore),
-						  .warnings = json_array() };
+						  .warnings = json_array(),
+						  .damage = json_object() };
 
 	if (!record->is_detached && record->timeline == record->left_timeline)
 		recovery.minimum_lsn = left.is_exact ? left.end : record->known_lsn;
@@ -98,6 +99,7 @@ end_recovery(Restore *restore, Recovery *recovery, Settings *settings, json_t *p
 {
 	bool ok = patch != NULL;
 
+	backup_report_damage(restore->agent.store, recovery->damage);
 	while (ok && !phase_loop_update(&restore->loop, json_incref(patch)))
 	{
 		agent_wait(&restore->agent, 1000);

@@ -169,3 +169,18 @@ wal_listing_follow(const WalListing *listing, const Lineage *lineage, uint64_t n
 	}
 	return number;
 }
+
+/* Remove the segment with that name.  Any other text, such as "", changes nothing. */
+void
+wal_listing_remove(WalListing *listing, const char *name)
+{
+	ListedSegment segment;
+	size_t n_kept = 0;
+
+	if (!wal_listing_parse_name(listing, name, &segment))
+		return;
+	for (size_t i = 0; i < listing->count; i++)
+		if (compare_segments(&listing->segments[i], &segment) != 0)
+			listing->segments[n_kept++] = listing->segments[i];
+	listing->count = n_kept;
+}

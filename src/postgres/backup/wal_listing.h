@@ -42,6 +42,7 @@ extern bool wal_listing_parse_name(const WalListing *listing, const char *name,
 extern const char *wal_listing_name(const WalListing *listing, const Lineage *lineage,
 									uint64_t number, char name[WAL_LISTING_NAME_MAX]);
 extern bool wal_listing_add(WalListing *listing, const char *text);
+extern void wal_listing_remove(WalListing *listing, const char *name);
 extern uint64_t wal_listing_follow(const WalListing *listing, const Lineage *lineage,
 								   uint64_t number, int64_t *archived_at);
 
