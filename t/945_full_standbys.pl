@@ -101,7 +101,13 @@ my @reinit = (qw(reinit --force --wait), $cluster->{scope}, $fuller->{name});
 
 like($leader->ctl(@reinit), qr/^1 .*was not reinitialized.*the volume is full; free 1 MB on it/s, 'reinit of a full standby fails with the remedy');
 unlike($fuller->log_text($offset), qr/reading all data of/, '... before it has read the primary');
-unlink other_file($fuller);
-like($leader->ctl(@reinit), qr/^0 .*Reinitialize is completed/s, '... and succeeds when there is space');
+
+# An interrupted save has left files that take all the space, and the next save replaces them.
+my $place = "$fuller->{data_directory}.patroni-files";
+
+truncate other_file($fuller), (-s other_file($fuller)) - 16_384 or die "could not truncate the file: $!\n";
+PatroniCluster::make_directory($place);
+rename other_file($fuller), PatroniCluster::make_directory("$place/incomplete") . '/other' or die "could not move the file: $!\n";
+like($leader->ctl(@reinit), qr/^0 .*Reinitialize is completed/s, '... but not if an earlier attempt has left what fills the volume');
 
 done_testing();

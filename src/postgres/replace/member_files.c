@@ -94,6 +94,9 @@ static const char *const data_names[] = {
 static const char *const configuration_names[] = { "*.base.conf", "postgresql.auto.conf",
 												   "pg_hba.conf", "pg_ident.conf", NULL };
 
+/* The usual unit of allocation.  st_blksize is that of transfers, which is 1 MB on NFS. */
+#define BLOCK_BYTES 4096
+
 typedef struct Destination
 {
 	const char *path;
@@ -221,7 +224,7 @@ copy_file(const char *from, const Destination *to, const struct stat *original, 
 		return has_vanished(to) ||
 			   error_set(error, "could not read file \"%s\": %s", from, strerror(errno));
 	if (to->trial_bytes != NULL)
-		*to->trial_bytes += original->st_size + original->st_blksize;
+		*to->trial_bytes += (original->st_size + BLOCK_BYTES - 1) / BLOCK_BYTES * BLOCK_BYTES;
 	else
 		ok = write_file(in, from, to->path, original, error);
 	close(in);
@@ -583,6 +586,21 @@ member_files_save_for(const Settings *settings, const char *directory, Error *er
 		(int) sizeof(target.data_dir))
 		return error_set(error, "data directory name is too long");
 	return !has_own_files(settings->data_dir) || save_set(settings, &target, OTHER_CLUSTER, error);
+}
+
+/*
+ * Save the files as member_files_save() does, and discard the copy.  For a stopped server, before
+ * work that would be wasted if that failed.  False: see "error".
+ */
+bool
+member_files_rehearse(const Settings *settings, Error *error)
+{
+	if (!has_own_files(settings->data_dir))
+		return true;
+	if (!save_set(settings, settings, system_identifier(settings->data_dir), error))
+		return false;
+	member_files_forget(settings);
+	return true;
 }
 
 /*

@@ -16,6 +16,7 @@
 typedef void (*MemberFilesReport)(bool is_warning, const char *text);
 
 /* These block.  Except for the first, no server may run in the directory. */
+extern bool member_files_rehearse(const Settings *settings, Error *error) MUST_CHECK;
 extern bool member_files_check(const Settings *settings, bool keeps_old, Error *error) MUST_CHECK;
 extern bool member_files_save(const Settings *settings, MemberFilesReport report,
 							  Error *error) MUST_CHECK;

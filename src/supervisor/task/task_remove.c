@@ -142,7 +142,7 @@ require_own_files(TaskWork *work)
 	Error error;
 
 	error_clear(&error);
-	if (!member_files_check(work->settings, false, &error))
+	if (!member_files_rehearse(work->settings, &error))
 		fail(work, work->request->is_commanded ? HA_TASK_IMPOSSIBLE : HA_TASK_FAILED, &error);
 }
 
