@@ -109,9 +109,9 @@ backup_report_damage(Store *store, json_t *damage)
 		strcmp(text_of(json_object_get(state, "archive"), "system_id"),
 			   text_of(found, "system_id")) != 0)
 		return;
-	patch = json_pack("{s:{s:s, s:s}, s:{s:i}}", "damaged", "system_id",
-					  text_of(found, "system_id"), "segment", text_of(found, "segment"), "archive",
-					  "checked_at", 0);
+	patch =
+		json_pack("{s:{s:s, s:s}, s:{s:i}}", "damaged", "system_id", text_of(found, "system_id"),
+				  "segment", text_of(found, "segment"), "archive", "checked_at", 0);
 	if (store_patch(store, BACKUP_KEY, patch, &error) != DCS_DONE)
 		ctl_warn("could not record that segment %s is damaged: %s", text_of(found, "segment"),
 				 error.message);

@@ -35,11 +35,10 @@ archive_reader_report(void *reader, int percent)
 static void
 note_damage(const ArchiveReader *reader)
 {
-	json_object_update_missing_new(reader->recovery->damage,
-								   json_pack("{s:s, s:s, s:s}", "repository",
-											 backup_repository(reader->source), "system_id",
-											 plan_identifier(reader->recovery->plan), "segment",
-											 reader->segment));
+	json_object_update_missing_new(
+		reader->recovery->damage,
+		json_pack("{s:s, s:s, s:s}", "repository", backup_repository(reader->source), "system_id",
+				  plan_identifier(reader->recovery->plan), "segment", reader->segment));
 }
 
 /*
