@@ -187,7 +187,7 @@ typedef struct CtlCommand
 	const char *ignored; /* further options that all its subcommands accept; see tree.c */
 } CtlCommand;
 
-#define CTL_PAIRS_MAX 256
+#define CTL_PAIRS_MAX 4096
 
 struct Ctl
 {

@@ -381,7 +381,11 @@ take_value(Ctl *ctl, const CtlOption *option, const char *value)
 	if (option->is_repeatable)
 	{
 		if (ctl->n_pairs == CTL_PAIRS_MAX)
-			return ctl_usage_error(ctl, "More than %d settings at once.", CTL_PAIRS_MAX);
+		{
+			quote_names(option, names, sizeof(names));
+			return ctl_usage_error(ctl, "Option %s can be given at most %d times.", names,
+								   CTL_PAIRS_MAX);
+		}
 		ctl->pair_is_pg[ctl->n_pairs] = option->id == OPTION_PG;
 		ctl->pairs[ctl->n_pairs++] = value;
 	}
