@@ -25,6 +25,9 @@ my $analyzed_sql = q{SELECT schemaname, tablename, attname FROM pg_stats WHERE s
 
 sub run_in { my ($database, $sql) = @_; return $node->sql($sql, database => $database, timeout => 600); }
 
+# The entries of a dump, sorted, because pg_dump refreshes materialized views in an order that depends on their OIDs.
+sub entries_of { my (@arguments) = @_; return [ sort split /^(?=--\n-- )/m, dump_of(@arguments) =~ s/\n+/\n/gr ]; }
+
 # Run a script for the plain cluster, which has only a socket in its directory.  Returns the exit status and the output.
 sub plainly
 {
@@ -70,7 +73,7 @@ like(plainly('"$new/pg_ctl" -D new -l log start'), qr/^0 /, 'the plain cluster s
 	local $ENV{PG_BINDIR} = $ENV{NEXT_BINDIR};
 	my $other = { port => $node->{port}, cluster => { sockets => $plain } };
 
-	is_deeply([ split /\n/, dump_of($node, $_) ], [ split /\n/, dump_of($other, $_) ], "database $_ is the same in both") for @databases;
+	is_deeply(entries_of($node, $_), entries_of($other, $_), "database $_ is the same in both") for @databases;
 }
 plainly('"$new/pg_ctl" -D new -m immediate stop');
 done_testing();
