@@ -221,6 +221,11 @@ is(marks(), 'own', "a superuser's materialized view keeps its rights, although a
 shop("$restricted SELECT mark('query'); VALUES (mark('values')), (true); DO 'BEGIN IF mark(''block'') THEN END IF; END'");
 is(marks(), 'block query values', "a superuser's own statements call what they name");
 
+# If the plan were searched for each row, this would take an hour.
+is(shop(<<"END"), 100000, '... also for each row of a plan with a large constant');
+$restricted SELECT count(*) FROM generate_series(1, 100000) i, LATERAL (VALUES (pg_get_viewdef(0) || repeat('x', 1000000) || i), ('')) l(v) WHERE v = '';
+END
+
 # --- a new server, started as by pg_upgrade ---
 
 my $new = "$node->{directory}/new";

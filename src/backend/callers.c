@@ -59,6 +59,16 @@ typedef struct Walk
 	List **found;
 } Walk;
 
+/* The results of callers_include_portal(), in the memory of their portal. */
+typedef struct SearchedPortal
+{
+	Portal portal;
+	List *called; /* OIDs of functions */
+	List *not_called;
+	MemoryContextCallback on_drop;
+} SearchedPortal;
+
+static SearchedPortal *searched;
 static List *domains; /* the OIDs of all, in TopMemoryContext */
 static bool are_domains_current;
 
@@ -448,4 +458,40 @@ callers_include_tree(Oid function, const void *tree)
 	result = strstr(text, call) != NULL || strstr(text, aggregate) != NULL;
 	pfree(text);
 	return result;
+}
+
+static void
+forget_portal(void *argument)
+{
+	if (searched == argument)
+		searched = NULL;
+}
+
+/*
+ * Likewise for the portal's primary statement.  The result is kept, because the search takes as
+ * long as printing all constants of the plan, and ValuesNext() prepares its calls for each row.
+ */
+bool
+callers_include_portal(Oid function, Portal portal)
+{
+	MemoryContext outer;
+	bool is_called;
+	List **results;
+
+	if (searched == NULL || searched->portal != portal)
+	{
+		searched = MemoryContextAlloc(portal->portalContext, sizeof(SearchedPortal));
+		*searched = (SearchedPortal){ .portal = portal,
+									  .on_drop = { .func = forget_portal, .arg = searched } };
+		MemoryContextRegisterResetCallback(portal->portalContext, &searched->on_drop);
+	}
+	is_called = list_member_oid(searched->called, function);
+	if (is_called || list_member_oid(searched->not_called, function))
+		return is_called;
+	is_called = callers_include_tree(function, PortalGetPrimaryStmt(portal));
+	results = is_called ? &searched->called : &searched->not_called;
+	outer = MemoryContextSwitchTo(portal->portalContext);
+	*results = lappend_oid(*results, function);
+	MemoryContextSwitchTo(outer);
+	return is_called;
 }

@@ -11,6 +11,7 @@
 
 #include "catalog/objectaddress.h"
 #include "nodes/parsenodes.h"
+#include "utils/portal.h"
 
 typedef struct Caller
 {
@@ -33,6 +34,7 @@ typedef struct CallerScope
 extern List *callers_find(Oid function, const CallerScope *scope);
 extern List *callers_in_query(const Query *query);
 extern bool callers_include_tree(Oid function, const void *tree);
+extern bool callers_include_portal(Oid function, Portal portal);
 extern Oid callers_view_of(const RangeTblEntry *entry);
 extern Oid callers_owner_of(Oid class, Oid object);
 

@@ -508,7 +508,7 @@ is_in_query(Oid function)
 	if (!current.is_inner && ActivePortal == NULL && debug_query_string == NULL)
 		return true;
 	return callers_include_tree(function, current.query) ||
-		   callers_include_tree(function, running_plan());
+		   (running_plan() != NULL && callers_include_portal(function, ActivePortal));
 }
 
 /*
