@@ -290,7 +290,9 @@ sub attempt
 	my ($self, $title, $method) = @_;
 
 	local $self->{must_not_wait} = any { $_ eq $method } COMMAND_STEPS;
-	return 1 if ok(eval { $self->$method; $self->verify; $self->verify_alarms($method); 1 } // do { diag($@); 0 }, $title);
+	my $error = eval { $self->$method; $self->verify; $self->verify_alarms($method); '' } // $@;
+
+	return 1 if is($error, '', $title);
 	$self->show_logs;
 	return 0;
 }
