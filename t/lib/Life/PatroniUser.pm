@@ -123,4 +123,12 @@ sub verify
 	return $self->wait_for_sql($self->primary, q{SELECT bool_or(sync_state = 'sync') FROM pg_stat_replication});
 }
 
+# Patroni has no verdict.
+sub verify_alarms
+{
+	my ($self, $method) = @_;
+
+	return $self->{is_rolled_back} ? () : $self->SUPER::verify_alarms($method);
+}
+
 1;
