@@ -37,11 +37,17 @@ if ($ENV{PATRONI_TEST_LONG})
 	  'SET citus.enable_ddl_propagation = off; SET session_replication_role = replica; DROP VIEW sample';
 }
 
+# After a binary upgrade, objects of different catalogs can have the same OID.
+$up->second_sql(q{SET citus.enable_ddl_propagation = off; SET session_replication_role = replica;
+INSERT INTO pg_namespace VALUES ('array_cat_agg'::regproc, 'twin', 10, NULL); ALTER EXTENSION citus ADD SCHEMA twin});
+
 my $said = $up->upgrade($up->to_new);
 
 like($said, qr/^0 .*blocking distributed commits.*Success: the cluster runs PostgreSQL $to/s, 'all groups are upgraded') or die "$said\n";
 unlike($said, qr/cloned instead/, 'all standbys are converted');
 $up->check('upgraded', $to, $citus->nodes);
+is($up->second_sql(q{SELECT deptype FROM pg_depend WHERE classid = 'pg_namespace'::regclass AND objid = 'twin'::regnamespace}), 'e',
+	'an object with the OID of a dropped aggregate stays in the extension');
 
 like($up->upgrade('finish'), qr/^0 /, 'the upgrade is finished');
 is(scalar(grep { -e "$_->{first_directory}/PG_VERSION" } $citus->nodes), 0, 'the old data of all groups is removed');

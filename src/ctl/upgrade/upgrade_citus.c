@@ -51,9 +51,13 @@
 /*
  * The statements that revert the function are derived from what it has changed.  As a comment on
  * one of its tables, they are committed together with it, and citus_finish_pg_upgrade() drops them.
+ *
+ * The function deletes its routines from pg_depend by OID, regardless of the catalog.  After a binary
+ * upgrade, and so in every rehearsal, a relation or type can have the same OID.  It would leave the
+ * extension, and pg_dump would omit it, so its row is put back.
  */
 static const char prepare_sql[] =
-	"DO $$ DECLARE definitions jsonb; tables oid[]; BEGIN "
+	"DO $$ DECLARE definitions jsonb; tables oid[]; members pg_depend[]; BEGIN "
 	"SELECT jsonb_object_agg(p.oid, CASE WHEN prokind <> 'a' THEN pg_get_functiondef(p.oid) ELSE "
 	"format('CREATE AGGREGATE pg_catalog.%s (SFUNC = %s, STYPE = %s%s%s%s)', p.oid::regprocedure, "
 	"aggtransfn, aggtranstype::regtype, ', COMBINEFUNC = ' || nullif(aggcombinefn::text, '-'), "
@@ -64,7 +68,11 @@ static const char prepare_sql[] =
 	"(classid, objid, deptype) = ('pg_proc'::regclass, p.oid, 'e') JOIN pg_extension e ON e.oid = "
 	"refobjid WHERE extname = 'citus'; "
 	"tables := ARRAY(SELECT oid FROM pg_class WHERE relname ^@ 'pg_dist_'); "
+	"members := ARRAY(SELECT d FROM pg_depend d WHERE deptype = 'e' AND classid <> "
+	"'pg_proc'::regclass); "
 	"PERFORM citus_prepare_pg_upgrade(); "
+	"INSERT INTO pg_depend SELECT * FROM unnest(members) WHERE objid IN (SELECT "
+	"jsonb_object_keys(definitions)::oid) EXCEPT TABLE pg_depend; "
 	"EXECUTE format('COMMENT ON TABLE public.pg_dist_local_group IS %L', concat("
 	"(SELECT string_agg(value, ' ' ORDER BY key::oid) FROM jsonb_each_text(definitions) WHERE NOT "
 	"EXISTS (SELECT FROM pg_proc WHERE oid = key::oid)), "
