@@ -35,6 +35,8 @@
 #include "backend/shared.h"
 
 #define INIT_FUNCTION "_PG_archive_module_init"
+#define FENCE_WAIT_MS 2000
+#define FENCE_POLL_MS 10
 
 static char *command;
 static char *library; /* NULL = the gate is not installed */
@@ -69,18 +71,38 @@ was_received(const char *path)
 }
 
 static bool
-is_admitted(const char *file, const char *path)
+may_archive(const char *file, const char *path)
 {
 	LeasePage *page = patroni_lease_page();
 
 	/* after a downgrade, no worker lifts the limit, and the last WAL is archived without the lease */
 	if (!RecoveryInProgress() && lease_page_is_open(page))
 		atomic_store(&page->timeline_limit, UINT32_MAX);
-	if (lease_page_may_archive(page, file) || was_received(path))
-		return true;
-	ereport(LOG,
-			(errmsg("not archiving %s: this server was promoted without the leader lock", file)));
-	return false;
+	return lease_page_may_archive(page, file) || was_received(path);
+}
+
+/*
+ * The history file is ready before the worker has seen the end of a promotion and opened the fence.
+ * So the first refusal of an archiver waits for that.
+ */
+static bool
+is_admitted(const char *file, const char *path)
+{
+	static int waited_ms;
+
+	while (!may_archive(file, path))
+	{
+		if (waited_ms >= FENCE_WAIT_MS || RecoveryInProgress())
+		{
+			ereport(LOG,
+					(errmsg("not archiving %s: this server was promoted without the leader lock",
+							file)));
+			return false;
+		}
+		pg_usleep(FENCE_POLL_MS * 1000L);
+		waited_ms += FENCE_POLL_MS;
+	}
+	return true;
 }
 
 /* Restore the server's variables, and load the module that they name. */
