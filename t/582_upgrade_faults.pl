@@ -30,13 +30,24 @@ sub await_server
 	return $cluster->wait_for('a server runs', sub { $up->find_directories; (() = $node->pids('server')) > 1 }, every_ms => 5);
 }
 
+# Returns false if the upgrade has ended first: a killed agent is restarted after a second, and the last phase can be shorter.
+sub kill_agent
+{
+	my ($node, $observer, $offset) = @_;
+	my $pid;
+
+	$up->find_directories;
+	$cluster->wait_for('the agent runs, or the upgrade has ended',
+		sub { (($pid) = $up->agent_pids($node)) || $observer->log_text($offset) =~ /major upgrade (?:done|failed)/ }, every_ms => 5);
+	return $pid && kill 'KILL', $pid;
+}
+
 sub inject
 {
 	my ($fault, @nodes) = @_;
 
 	$up->find_directories;
 	return $up->ctl(qw(upgrade --cancel)) if $fault eq 'cancel';
-	return kill 'KILL', $cluster->wait_for('the agent runs', sub { ($up->agent_pids(@nodes))[0] }, every_ms => 5) if $fault eq 'agent';
 	return kill 'KILL', $nodes[0]->pids($fault) if $fault eq 'server' || $fault eq 'worker';
 	return kill 'KILL', grep { (readlink("/proc/$_/exe") // '') =~ /patroni_store$/ } $nodes[0]->pids('all') if $fault eq 'store';
 	return kill 'STOP', grep { PatroniCluster::slurp("/proc/$_/cmdline") =~ /checkpointer/ } $nodes[0]->pids('server') if $fault eq 'stall';
@@ -82,9 +93,10 @@ while (my $case = shift @cases)
 	like($up->ctl(qw(upgrade --force --no-wait --to), $to, $fault =~ /lost|stall/ ? qw(--timeout 30) : ()), qr/^0 /, "$case: the upgrade begins");
 	while (@phases && $up->wait_for_phase($observer, $phases[0], $offset))
 	{
+		last if $fault eq 'agent' && !kill_agent(@nodes, $observer, $offset);
 		push @hit, shift @phases;
 		await_server(@nodes) if $fault eq 'server' && $hit[-1] =~ /^(?:pg_upgrade|start)$/;
-		inject($fault, @nodes);
+		inject($fault, @nodes) if $fault ne 'agent';
 	}
 	die $up->wait_for_end->{message} unless @hit;
 	unshift @cases, join(',', @phases) . ":$role:$fault" if @phases;
