@@ -364,8 +364,9 @@ sub new
 	chown $user_id, $group_id, $self->{base} if $< == 0;
 	$self->{sockets} = make_directory("$self->{base}/s");
 	$self->{log_directory} = make_directory("$log_root/$script.$name");
+	# Without the process ID, tests that call srand() with one seed would use and remove each other's directory.
 	$self->{store_directory} = -w '/dev/shm' && !$option{store_on_disk}
-	  ? File::Temp::tempdir('patroni_test_etcd.XXXXXX', DIR => '/dev/shm') : "$self->{base}/etcd";
+	  ? File::Temp::tempdir("patroni_test_etcd.$$.XXXXXX", DIR => '/dev/shm') : "$self->{base}/etcd";
 	make_directory($self->{store_directory});
 	chown $user_id, $group_id, $self->{store_directory} if $< == 0;
 	push @clusters, $self;
