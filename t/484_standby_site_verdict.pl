@@ -35,6 +35,7 @@ $north->start;
 $south->start_etcd;
 $standby->start;
 $standby->wait_for_sql('SELECT can_take_over FROM patroni.site WHERE is_local');
+unlike($standby->rest('/metrics')->{content}, qr/code="witness_unreachable"/, 'a witness DCS that was not read yet is not called unreachable');
 $south->is_soon(\&site_reasons, '', 'an idle primary site whose clock is behind is not late');
 $south->is_soon(sub { list_in_south() =~ /^0 (?!.*is overdue).*accepts writes/s }, 1, '... for patroni_ctl either');
 

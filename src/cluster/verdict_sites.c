@@ -122,7 +122,9 @@ judge_witness(Findings *findings)
 				facts->servers->items[i].name,
 				facts->servers->items[i].has_alarm ? "is out of space or corrupt"
 												   : "does not vote");
-	if (facts->problem != NULL)
+	if (facts->is_awaited)
+		add(findings, REASON_NOT_CHECKED, NULL, "the witness DCS has not been read yet");
+	else if (facts->problem != NULL)
 		add(findings, REASON_WITNESS_UNREACHABLE, NULL,
 			"the witness DCS is unreachable from here, or has no quorum%s%s",
 			facts->problem[0] != '\0' ? ": " : "", facts->problem);

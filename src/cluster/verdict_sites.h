@@ -16,6 +16,7 @@ struct SitesFacts
 	const char *name;		   /* of the observer's site */
 	const SitesView *view;	   /* the last one read */
 	const char *problem;	   /* why the witness is unreachable; NULL = it is reachable */
+	bool is_awaited;		   /* the problem is only that the first read has not ended */
 	const DcsServers *servers; /* of the witness */
 	int64_t wall_ms;
 	int64_t unchanged_ms; /* for how long the observer has seen the same report of the other site */

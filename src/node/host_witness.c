@@ -282,6 +282,13 @@ host_witness_problem(const Host *host)
 	return host->witness.problem;
 }
 
+/* Has the first attempt to read it ended, with or without success? */
+bool
+host_witness_was_tried(const Host *host)
+{
+	return host->witness.has_been_told;
+}
+
 /* When the witness was last heard from, in ms since 1970; 0 = never. */
 int64_t
 host_witness_last_seen_ms(const Host *host)

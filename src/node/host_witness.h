@@ -12,6 +12,7 @@
 extern const ClusterView *host_witness_view(const Host *host);
 extern bool host_witness_is_reachable(const Host *host);
 extern const char *host_witness_problem(const Host *host);
+extern bool host_witness_was_tried(const Host *host);
 extern int64_t host_witness_last_seen_ms(const Host *host);
 extern void host_ask_witness(Host *host);
 extern int64_t host_witness_answered_ms(const Host *host);

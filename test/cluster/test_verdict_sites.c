@@ -120,6 +120,9 @@ test_witness(void **state)
 	facts.problem = "";
 	assert_string_equal(reasons(), "witness_unreachable");
 	assert_false(shows_takeover());
+	facts.is_awaited = true;
+	assert_string_equal(reasons(), "not_checked");
+	facts.is_awaited = false;
 	facts.problem = NULL;
 	servers.count = 0;
 	view.lease.exists = false;

@@ -394,6 +394,7 @@ sites_facts(Survey *survey)
 		.view = &view,
 		.problem =
 			keys != NULL && host_witness_is_reachable(host) ? NULL : host_witness_problem(host),
+		.is_awaited = !host_witness_was_tried(host),
 		.servers = servers_of(survey->witness_servers, host_witness_is_reachable(host)),
 		.wall_ms = clock_wall_ms(),
 		.unchanged_ms = clock_now_ms() - survey->site_report_ms,
