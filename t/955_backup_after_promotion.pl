@@ -39,6 +39,10 @@ if ($ENV{PATRONI_TEST_LONG})
 	$cluster->wait_for('the command has outlasted its usual limit', sub { output() =~ /first checkpoint.*(?:first checkpoint|no primary has begun)/s },
 		every_ms => 1000, timeout => 600);
 }
+
+# as a restore does
+$cluster->delete_key('backup');
+$cluster->is_soon(sub { ($cluster->key_json('backup') // {})->{requested} }, 1, 'the command repeats a request that was lost');
 $new->thaw;
 wait_for_backups($cluster, 2);
 $cluster->soon('the command succeeds', qr/Success: backup \S+ is complete/, \&output);

@@ -342,6 +342,14 @@ backup_follow(BackupSession *session, int64_t request)
 
 		if (backup_role(&session->facts) == BACKUP_ROLE_COPY)
 			return refuse_copy();
+		/* a restore resets the key; the next backup is then a full one */
+		if (number_of(session->state, "requested") < request && session->facts.section != NULL)
+		{
+			if (!backup_patch(session, json_pack("{s:I}", "requested", (json_int_t) request)))
+				return false;
+			deadline_ms = clock_now_ms() + BEGIN_TIMEOUT_MS;
+			continue;
+		}
 		if (backup_role(&session->facts) == BACKUP_ROLE_WAITING && !has_waited)
 		{
 			puts("  waiting until this cluster owns the repository");
