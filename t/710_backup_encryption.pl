@@ -71,6 +71,9 @@ unlike(join('', (map { $cluster->key($_) } qw(config backup)), $node->log_text, 
 	'the passphrase is not in the DCS, the log or the REST API');
 like(enable('new'), qr/^0 /, 'the cluster returns to its former repository');
 is($node->ctl(qw(backup key)), $generated, '... whose passphrase it has kept');
+like($node->ctl(qw(restore --latest --force)), qr/^0 /, 'the cluster is restored');
+like(enable('existing'), qr/^0 /, '... and still has the passphrase of its other repository');
+like(enable('new'), qr/^0 /, '... and returns again');
 
 like($node->ctl(qw(rotate-password dcs --force)), qr/^0 /, 'the password that it was derived from is retired');
 like(enable('new'), qr/^0 .*Success.*a retired password yields the passphrase/s, '... which leaves the repository usable, with a warning');

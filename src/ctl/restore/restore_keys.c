@@ -159,21 +159,25 @@ is_copy(const json_t *plan)
 
 /*
  * The new key "backup" lists no backup, so the next leader takes a full one unless it is a copy.
- * It keeps the notes, because the repository does not record which backups failed verification.
+ * It keeps the notes, because the repository does not record which backups failed verification,
+ * and what "backup enable" has recorded, such as the passphrases of former repositories.
  */
 static bool
 write_backup_state(Agent *agent, const json_t *plan)
 {
-	const char *repository = text_of(plan_section(plan), "repository");
-	json_t *old;
+	static const char *const kept[] = { "passphrases", "derived", "chosen" };
+	json_t *old = agent_get_key(agent->store, "backup");
 	json_t *state;
 
 	if (is_copy(plan))
-		return put(agent, "backup",
-				   json_pack("{s:s, s:s}", "repository", repository, "role", "copy"));
-	old = agent_get_key(agent->store, "backup");
-	state = json_pack("{s:O*, s:O*}", "repository", json_object_get(old, "repository"), "notes",
-					  json_object_get(old, "notes"));
+		state = json_pack("{s:s, s:s}", "repository", text_of(plan_section(plan), "repository"),
+						  "role", "copy");
+	else
+		state = json_pack("{s:O*, s:O*}", "repository", json_object_get(old, "repository"), "notes",
+						  json_object_get(old, "notes"));
+	for (size_t i = 0; i < sizeof(kept) / sizeof(kept[0]); i++)
+		if (json_object_get(old, kept[i]) != NULL)
+			json_object_set(state, kept[i], json_object_get(old, kept[i]));
 	json_decref(old);
 	return put(agent, "backup", state);
 }
