@@ -103,11 +103,13 @@ sub leave_free
 	return;
 }
 
+# The directory is flushed, because the files would otherwise return after a power loss.
 sub make_room
 {
 	my ($self, $mount) = @_;
 
-	return run('rm', '-r', "$mount/filler");
+	run('rm', '-r', "$mount/filler");
+	return run('sync', $mount);
 }
 
 # Replace the snapshot.  The host's processes must be stopped.
