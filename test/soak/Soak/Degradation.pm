@@ -137,6 +137,7 @@ sub servers
 }
 
 # A table grows on the disks that also hold the DCS, until writes have been rejected for 15 s.  One member has up to 60 MB less.
+# That includes the recycled WAL segments, which a member can remove: with much more room, it would rightly replace the primary.
 sub growth
 {
 	my ($cluster, $fault, $target) = @_;
@@ -144,8 +145,10 @@ sub growth
 	my @hosts = grep { $_->is_member && $_->{group} == $primary->{group} } $cluster->neighbors($primary);
 	my %before = servers(@hosts);
 	my ($accepted_at, $grown_mb, $error) = (now(), 0, '');
+	my %wal_mb = map { $_->{name} => $SEGMENT_MB * (() = segments($_)) } @hosts;
+	my $room_mb = 500 + max(values %wal_mb);
 
-	$_->{disk}->leave_free($_->path($HOME), $_ == $target ? 500 - int(60 * $fault->{coin}) : 500) for @hosts;
+	$_->{disk}->leave_free($_->path($HOME), $room_mb - $wal_mb{ $_->{name} } - ($_ == $target ? int(60 * $fault->{coin}) : 0)) for @hosts;
 	$primary->sql('CREATE TABLE growing (d text); ALTER TABLE growing ALTER d SET STORAGE PLAIN');
 	while (now() < $accepted_at + 15 && now() < $from + 300)
 	{
