@@ -11,6 +11,7 @@
 # of them holds the lease.  etcd itself ends leases late: how late at most is measured
 # by keys that have nothing to do with us, before the clusters start and when they run.
 #
+#   RUNS=n           for each number (3)
 #   SECONDS_IDLE=n   how long nothing happens (30)
 #   TAKEOVERS=n      leaders that fall silent (as many as there are clusters,
 #                    but at least 3 and at most 50)
@@ -19,7 +20,7 @@
 #   DISK=yes         etcd's data in $TMPDIR, not in memory (/dev/shm)
 #   RESULTS=FILE     the results as JSON; what is there of other numbers is kept
 #
-# Needs etcd, curl and a build (make); about 2 minutes for each number.  etcd has its
+# Needs etcd, curl and a build (make); about 2 minutes for each run.  etcd has its
 # own limit of descriptors: 1000 clusters open about 14000 connections.
 # "make bench-many" writes the results to docs/internals/benchmarks.md.
 set -e
@@ -236,9 +237,11 @@ for word in sys.argv[1:]:
     match = re.fullmatch(r"(\d+)(?:@(\d+))?(?:\+(\d+))?", word)
     if not match:
         sys.exit(f"\"{word}\" is not CLUSTERS[@TTL][+WRITES]")
-    one = measure(int(match[1]), int(match[2] or 30), int(match[3] or 0))
-    say(one)
-    results = sorted([r for r in results if key_of(r) != key_of(one)] + [one], key=key_of)
+    runs = []
+    for _ in range(int(os.environ.get("RUNS") or 3)):
+        runs.append(measure(int(match[1]), int(match[2] or 30), int(match[3] or 0)))
+        say(runs[-1])
+    results = sorted([r for r in results if key_of(r) != key_of(runs[0])] + runs, key=key_of)
     if results_file:
         with open(results_file + ".new", "w") as file:
             json.dump(results, file, indent=1, sort_keys=True)

@@ -6,7 +6,7 @@
 #   make bench-all      "make bench" and further scenarios
 #   make bench-smoke    test the benchmark itself; the machine may be busy
 #   make bench-quick    a sample, in minutes
-#   make bench-many     1, 100 and 1000 idle clusters on one etcd; takes 7 minutes
+#   make bench-many     1, 100 and 1000 idle clusters on one etcd; takes 20 minutes
 #   make bench-stores   patroni_bgw beside Patroni on each DCS
 #   make bench-cost     a backend's instructions, the rate of nextval() and an idle node's CPU time; OTHER is a built tree to compare with
 #   make bench-data     clone, backup, restore, copy and archiving, beside the tools by hand; DATA has options

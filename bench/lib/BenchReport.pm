@@ -11,6 +11,7 @@ use BenchPlan;
 use BenchResults;
 use BenchStatistics qw(median median_interval);
 use List::Util qw(any max min pairkeys pairs sum0 uniq);
+use Scalar::Util qw(looks_like_number);
 
 use constant { BUSY_PERCENT => 25, PAGE_RUNS => 3, ENOUGH_RUNS => 5, NONE => '–' };
 use constant TABLES => qw(conditions pools outages ratios details throughput idle failures many);
@@ -298,7 +299,7 @@ sub failures
 	return $text || "No run has failed.\n";
 }
 
-sub many { return many_clusters(BenchResults::read_json('bench/results/many_clusters.json')); }
+sub many { return many_clusters(sizes_of(BenchResults::read_json('bench/results/many_clusters.json') // [])); }
 
 # A series for the README.  Dies unless one benchmark of this release has enough runs of it, on an idle machine.
 sub published
@@ -366,23 +367,49 @@ sub update_page
 
 sub update_readme { my ($self, $path) = @_; return $self->update_tables($path, 'headline'); }
 
-# What bench/many_clusters.sh has measured: a list, or undef.
+# One value from those that several runs have under $key, or such a value for each key of their hashes.
+sub combined
+{
+	my ($key, @values) = @_;
+	my $combine = { min => \&min, max => \&max, n => \&sum0, others_busy_percent => \&max }->{$key} // \&median;
+	my %combined;
+
+	return looks_like_number($values[0]) ? $combine->(@values) : $values[0] if !ref $values[0];
+	for my $name (uniq map { keys %$_ } @values)
+	{
+		$combined{$name} = combined($name, map { $_->{$name} // 0 } @values);
+	}
+	return \%combined;
+}
+
+# One result, with its "n_runs", for each size that bench/many_clusters.sh has measured PAGE_RUNS times.
+sub sizes_of
+{
+	my ($runs) = @_;
+	my $size_of = sub { "@{ $_[0] }{qw(clusters ttl_s writes_per_s)}" };
+	my %runs;
+
+	push @{ $runs{ $size_of->($_) } }, $_ for @$runs;
+	return [ map { +{ %{ combined('', @$_) }, n_runs => scalar @$_ } } grep { @$_ >= PAGE_RUNS } @runs{ uniq map { $size_of->($_) } @$runs } ];
+}
+
+# The section about a list from sizes_of().
 sub many_clusters
 {
 	my ($list) = @_;
 	my ($costs, $delays, %late) = ('', '');
 	my $whole = sub { (my $n = sprintf('%.0f', $_[0])) =~ s/(?<=\d)(?=(\d{3})+$)/,/g; $n };
 
-	return '' unless $list && @$list;
+	return '' unless @$list;
 	for my $run (@$list)
 	{
 		my ($etcd, $known, $led) = @$run{qw(etcd key_gone_ms led_again_ms)};
 		my $who = $whole->($run->{clusters}) . " | $run->{ttl_s} s | " . ($run->{writes_per_s} || '–');
 		my $asked = $etcd->{requests_per_s};
 
-		$costs .= sprintf("| %s | %.1f | %.1f | %.1f | %.2f | %.1f | %d MB | %s | %.1f | %.1f s |\n", $who, $etcd->{all_requests_per_s},
+		$costs .= sprintf("| %s | %.1f | %.1f | %.1f | %.2f | %.1f | %d MB | %s | %.1f | %.1f s | %d |\n", $who, $etcd->{all_requests_per_s},
 			$asked->{LeaseKeepAlive} // 0, ($asked->{Txn} // 0) + ($asked->{Range} // 0), 60 * $etcd->{all_requests_per_s} / $run->{members},
-			$etcd->{cpu_percent}, $etcd->{rss_mb}, $whole->($etcd->{sockets}), $run->{homes_cpu_percent}, $run->{started_s});
+			$etcd->{cpu_percent}, $etcd->{rss_mb}, $whole->($etcd->{sockets}), $run->{homes_cpu_percent}, $run->{started_s}, $run->{n_runs});
 		$delays .= sprintf("| %s | %s | %d | %s | %d | %.0f / %.0f ms |\n", $who, join(' | ', map { number($known->{$_}, 'x_ms') } qw(min median p99 max)),
 			$known->{n}, join(' | ', map { number($led->{$_}, 'x_ms') } qw(min median p99 max)), $led->{n},
 			@{ $etcd->{lease_ends_late_ms} }{qw(alone loaded)});
@@ -396,20 +423,20 @@ sub many_clusters
 
 ## Many idle clusters on one etcd
 
-Clusters of three members, with nothing to do, on one etcd $first->{etcd}{version} with its default settings, its data ${\($first->{etcd}{data} eq 'disk'
+Idle clusters of three members share one etcd $first->{etcd}{version} with its default settings, its data ${\($first->{etcd}{data} eq 'disk'
 	? 'on a disk' : 'in memory')},
-all on the same $first->{processors} processors. Engine, driver and HTTP are ours, twice for each member as in a node (worker and
-supervisor); the servers are missing. `loop_wait` is 10 s with `ttl` 30 s, and half of `ttl` otherwise. Measured
-for $first->{idle_s} s, half a `ttl` after all have started.$note
+all on the same $first->{processors} processors. Each member has the HA loop, the DCS driver and the HTTP client of patroni_bgw twice, as a node has in its worker and
+its supervisor, but no PostgreSQL server. `loop_wait` is 10 s with `ttl` 30 s, and half of `ttl` otherwise. They are watched
+for $first->{idle_s} s, half a `ttl` after all have started.$note The figures are medians of the runs; min, max and the counts are those of all runs together.
 
-| clusters | ttl | writes/s of others | requests/s | renewals | transactions | a minute and member | etcd, % of a core | etcd's memory | sockets of etcd | all members, % of a core | all started within |
-|--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|
+| clusters | ttl | writes/s of others | requests/s | renewals | transactions | a minute and member | etcd, % of a core | etcd's memory | sockets of etcd | all members, % of a core | all started within | runs |
+|--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|
 $costs
 Each leader renews its session every `loop_wait`, or a third of `ttl` if that is less, and writes the key `renewal` in a transaction. Standbys renew at two thirds of that rate.
 The other requests ask for etcd's status and members, every ten `ttl`. etcd needs two to three sockets for each process, so check its limit of open files.
 
-Then leaders fall silent, as when their hosts lose power. How long after the end of the lease, that is `ttl` after its last renewal was
-sent, do the watches of the others know that the key has gone, and when does another member hold the lease?
+Then leaders stop renewing, as when their hosts lose power. The times below begin at the end of the lease, which is `ttl` after its last renewal was
+sent. They end when the watch of another member reports that the leader key is gone, and when another member holds the leader lock.
 
 | clusters | ttl | writes/s of others | a watcher knows: min | median | p99 | max | watchers | one leads again: min | median | p99 | max | takeovers | etcd itself, at most: alone / with all |
 |--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|
