@@ -3,6 +3,9 @@
 use strict;
 use warnings;
 
+use lib 'bench/lib';
+
+use BenchReport;
 use File::Temp qw(tempdir);
 use JSON::PP ();
 use PatroniCluster;
@@ -61,5 +64,13 @@ unlike($report->{report}, qr/77\.7/, 'a row with two runs is omitted');
 like($report->{report}, qr/\| 88\.8 \| 88\.8 \|.* \| 3 \|$/m, 'one with three is not emphasized');
 like($report->{report}, qr/^\| switchover, over the floor\S* \| 1\.10 \|/m, 'a ratio compares the runs of each round');
 like($report->{report}, qr/^\| postmaster killed, over the floor \(not alternated\)\S* \| 1\.50 \|/m, 'without rounds, it compares the medians and says so');
+
+my @runs = map { +{ clusters => $_, ttl_s => 30, writes_per_s => 0 } } 100, 100, 100, 1;
+
+@{ $runs[$_]{delay} }{qw(min median max n)} = ((10, 40, 20)[$_]) x 4 for 0 .. 2;
+is_deeply(
+	[ map { [ @$_{qw(clusters n_runs delay)} ] } @{ BenchReport::sizes_of(\@runs) } ],
+	[ [ 100, 3, { min => 10, median => 20, max => 40, n => 70 } ] ],
+	'the runs of many clusters are combined, and a size with one run is left out');
 
 done_testing();
