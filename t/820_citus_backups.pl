@@ -6,6 +6,7 @@ use warnings;
 use Backups qw(reasons_of small_wal wait_for_backups);
 use CitusCluster;
 use CitusLedger;
+use JSON::PP qw(encode_json);
 use PatroniCluster;
 use Test::More;
 
@@ -94,6 +95,19 @@ like($nodes[0]->ctl(qw(backup now)), qr/^0 .*(?:Success: backup.*){3}Success: al
 is(scalar @{ $citus->group(2)->key_json('backup')->{backups} }, 2, '... also the last');
 $citus->soon('... and the reason is gone', sub { reasons_of($nodes[0]) eq '' }, every_ms => 500);
 like($nodes[0]->ctl(qw(backup now --group 1)), qr/^0 (?!.*Group).*Success: backup/s, '--group names one');
+
+sub output { return PatroniCluster::slurp($citus->log_beside('now')); }
+
+$release = hold_lock($nodes[0], 'pg_dist_node');
+$citus->run_beside('now', [ 'patroni_ctl', '-c', $nodes[0]{yaml}, qw(backup now) ], in => $nodes[0]{name});
+$citus->wait_for('the command waits for its point', sub { output() =~ /Waiting for a restore point/ });
+my $state = $citus->group(0)->key_json('backup');
+$state->{points}{requested} = $state->{points}{served};
+$citus->group(0)->put_key('backup', encode_json($state));
+$citus->soon('"backup now" renews a request for a point that was lost', sub { points()->{requested} > $state->{points}{served} });
+$release->();
+$citus->soon('... and succeeds', qr/Success: all groups can be restored/, \&output);
+
 like($nodes[0]->ctl(qw(backup verify)), qr/^0 .*(?:Group \d:.*was restored and checked.*){3}/s, '"backup verify" checks all groups on this node');
 ok($citus->group(2)->key_json('backup')->{verification}{at}, '... and records that in each');
 

@@ -142,6 +142,37 @@ store_patch(Store *store, const char *name, const json_t *patch, Error *error)
 	return store_update(store, name, edit_patch, patch, error);
 }
 
+static EditResult
+edit_request(const EditedKey *key, const void *context, char **text, Error *error)
+{
+	const NumberedRequest *request = context;
+	const char *mark = request->mark != NULL ? request->mark : "requested";
+	json_auto_t *stored = json_loads(key->value, 0, NULL);
+	json_auto_t *patch = NULL;
+	const json_t *fields =
+		request->section != NULL ? json_object_get(stored, request->section) : stored;
+	json_int_t last = number_of(fields, "requested");
+	json_int_t number = last < request->number ? request->number : last + 1;
+
+	if (last >= request->number && number_of(fields, mark) >= request->number)
+		return EDIT_KEEP;
+	patch = json_pack("{s:I, s:I}", "requested", number, mark, number);
+	if (request->section != NULL)
+		patch = json_pack("{s:o}", request->section, patch);
+	return patch != NULL ? edit_patch(key, patch, text, error) : EDIT_PUT;
+}
+
+/*
+ * Raise the field "requested" of a key to the request's number.  It is never lowered, because other
+ * clients wait for their own numbers.  If one of them has taken this number, its request serves both;
+ * but a marked request then gets the next free number, unless that other one is marked too.
+ */
+DcsOutcome
+store_request(Store *store, const char *name, const NumberedRequest *request, Error *error)
+{
+	return store_update(store, name, edit_request, request, error);
+}
+
 /* --- the dynamic configuration --- */
 
 /* As store_swap_json(), but an invalid new value or too large a result gives DCS_NOT_SENT. */

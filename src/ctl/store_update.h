@@ -51,6 +51,14 @@ typedef struct Attempts
 	int n_lost;
 } Attempts;
 
+/* A request that is made by raising a serial number in a key with a JSON object. */
+typedef struct NumberedRequest
+{
+	const char *section; /* the nested object that has the fields; NULL = the key's own */
+	const char *mark;	 /* a second field that gets the number; NULL = none */
+	int64_t number;		 /* higher than the last one that the caller has seen */
+} NumberedRequest;
+
 #define STORE_NO_DEADLINE INT64_MAX
 
 /* store.c and cluster.c */
@@ -74,6 +82,8 @@ extern DcsOutcome store_swap(Store *store, const char *name, const char *text, u
 extern DcsOutcome store_swap_json(Store *store, const char *name, const json_t *value,
 								  uint64_t version, Error *error);
 extern DcsOutcome store_patch(Store *store, const char *name, const json_t *patch, Error *error);
+extern DcsOutcome store_request(Store *store, const char *name, const NumberedRequest *request,
+								Error *error);
 
 /* store_edits.c: for the dynamic configuration */
 extern DcsOutcome store_swap_config(Store *store, const Ctl *ctl, const json_t *config,

@@ -206,6 +206,18 @@ run_patch(void)
 }
 
 static DcsOutcome
+run_request(void)
+{
+	return store_request(store, row->key, &(NumberedRequest){ "points", NULL, 4 }, &error);
+}
+
+static DcsOutcome
+run_marked(void)
+{
+	return store_request(store, row->key, &(NumberedRequest){ NULL, "full", 4 }, &error);
+}
+
+static DcsOutcome
 run_config(void)
 {
 	json_auto_t *config = parsed(row->shows != NULL ? "{'ttl':40}" : "{'ttl':'long'}");
@@ -298,6 +310,8 @@ static const Row rows[] = {
 	{ "edit_swap", run_config, "config", "{}", "'ttl':40", .is_strict = true, .is_blind = true },
 	{ "edit_patch", run_patch, "backup", NULL, .shows = "'own':1" },
 	{ "edit_patch", run_patch, "backup", "{'gone':1,'own':0}", .shows = "{'own':1" },
+	{ "edit_request", run_request, "backup", NULL, .shows = "'points':{'requested':4}" },
+	{ "edit_request", run_marked, "backup", "{'requested':3}", .shows = "'requested':4" },
 	{ "edit_pause", run_pause, "config", "{'ttl':30}", .shows = "'pause':true" },
 	{ "edit_reseal", run_reseal, "config", sealed_config, .shows = "sealed:" },
 	{ "edit_begin", run_begin, "rolling", NULL, "'own':1", RUNNING, .overwrites = true },
@@ -419,6 +433,23 @@ test_operation_begins_once(void **state)
 	expect(LOST_REPLY_THEN_RACE, "{'state':'done','id':'later'}", DCS_UNKNOWN, 1);
 }
 
+/* The client that has written a higher number waits until that one is served. */
+static void
+test_request_number_never_falls(void **state)
+{
+	static const Row plain = { "edit_request", run_request, "backup", "{'points':{'requested':3}}",
+							   .shows = "'requested':5" };
+	static const Row marked = { "edit_request", run_marked, "backup", "{'requested':3}",
+								.shows = "{'requested':6,'full':6}" };
+
+	(void) state;
+	row = &plain;
+	expect(LOST_RACE, "{'points':{'requested':5}}", DCS_DONE, 0);
+	row = &marked;
+	expect(LOST_RACE, "{'requested':5}", DCS_DONE, 1);
+	expect(LOST_RACE, "{'requested':6,'full':6}", DCS_DONE, 0);
+}
+
 static void
 test_configuration_stays_valid(void **state)
 {
@@ -490,6 +521,7 @@ main(void)
 		cmocka_unit_test(test_gives_up),
 		cmocka_unit_test(test_configuration_with_new_version_only),
 		cmocka_unit_test(test_operation_begins_once),
+		cmocka_unit_test(test_request_number_never_falls),
 		cmocka_unit_test(test_configuration_stays_valid),
 		cmocka_unit_test(test_wait_outlasts_outage),
 	};

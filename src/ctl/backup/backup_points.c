@@ -183,6 +183,12 @@ backup_points_create(BackupAgent *agent)
 }
 
 static bool
+submit(BackupSession *session, int64_t request)
+{
+	return backup_submit(session, &(NumberedRequest){ .section = "points", .number = request });
+}
+
+static bool
 follow(BackupSession *session, int64_t request)
 {
 	const BackupFacts *facts = &session->facts;
@@ -200,6 +206,9 @@ follow(BackupSession *session, int64_t request)
 		if (!restore_points_are_on(facts) || !backup_await(session, deadline_ms))
 			return ctl_refuse("the backups are complete, but no restore point has followed; run "
 							  "\"patroni_ctl check\"");
+		/* a restore resets the key, and a member before 1.8.0 may lower the number */
+		if (restore_points_are_on(facts) && !submit(session, request))
+			return false;
 	}
 	printf("Success: all groups can be restored to %s\n",
 		   restore_point_name(restore_points_last(facts), name));
@@ -214,16 +223,18 @@ backup_points_request(const Ctl *ctl, bool waits)
 	BackupSession session;
 	const Member *leader;
 	json_int_t request;
+	json_int_t served;
 	bool ok;
 
 	if (!backup_open_group(&coordinator, CITUS_COORDINATOR, &session))
 		return false;
 	leader = backup_leader(&session.facts);
-	request = json_integer_value(restore_points_state(&session.facts, "requested")) + 1;
+	request = json_integer_value(restore_points_state(&session.facts, "requested"));
+	served = json_integer_value(restore_points_state(&session.facts, "served"));
+	request = (request > served ? request : served) + 1;
 	ok = !restore_points_are_on(&session.facts) ||
 		 (leader != NULL && strverscmp(leader->product_version, "1.5") < 0) ||
-		 (backup_patch(&session, json_pack("{s:{s:I}}", "points", "requested", request)) &&
-		  (!waits || follow(&session, request)));
+		 (submit(&session, request) && (!waits || follow(&session, request)));
 	backup_close(&session);
 	return ok;
 }

@@ -73,6 +73,14 @@ backup_close(BackupSession *session)
 	cluster_unload(session->cluster);
 }
 
+static bool
+finish_write(BackupSession *session, DcsOutcome outcome, const Error *error)
+{
+	backup_wait(session, 0);
+	return outcome == DCS_DONE ||
+		   ctl_refuse("could not write the DCS key \"" BACKUP_KEY "\": %s", error->message);
+}
+
 /* Merge a patch into the key by compare-and-swap; null removes.  Steals the reference. */
 bool
 backup_patch(BackupSession *session, json_t *patch)
@@ -82,10 +90,18 @@ backup_patch(BackupSession *session, json_t *patch)
 
 	backup_wait(session, 0);
 	outcome = store_patch(session->cluster->store, BACKUP_KEY, patch, &error);
-	backup_wait(session, 0);
 	json_decref(patch);
-	return outcome == DCS_DONE ||
-		   ctl_refuse("could not write the DCS key \"" BACKUP_KEY "\": %s", error.message);
+	return finish_write(session, outcome, &error);
+}
+
+/* As store_request(), and update the session's facts.  Reports its failure. */
+bool
+backup_submit(BackupSession *session, const NumberedRequest *request)
+{
+	Error error;
+	DcsOutcome outcome = store_request(session->cluster->store, BACKUP_KEY, request, &error);
+
+	return finish_write(session, outcome, &error);
 }
 
 /*
@@ -121,14 +137,19 @@ backup_report_damage(Store *store, json_t *damage)
 int64_t
 backup_request(BackupSession *session, bool is_full)
 {
-	int64_t requested = number_of(session->state, "requested");
-	int64_t served = number_of(session->state, "served");
-	json_int_t number = (requested > served ? requested : served) + 1;
+	NumberedRequest request = { .mark = is_full ? "full_requested" : NULL };
+	int64_t requested;
+	int64_t served;
+	int64_t marked;
 
-	return backup_patch(session, json_pack("{s:I, s:o*}", "requested", number, "full_requested",
-										   is_full ? json_integer(number) : NULL))
-			   ? number
-			   : 0;
+	backup_wait(session, 0);
+	requested = number_of(session->state, "requested");
+	served = number_of(session->state, "served");
+	request.number = (requested > served ? requested : served) + 1;
+	if (!backup_submit(session, &request))
+		return 0;
+	marked = is_full ? number_of(session->state, request.mark) : 0;
+	return marked > request.number ? marked : request.number;
 }
 
 /* Make the next backup a full one, unless that is requested already. */

@@ -345,7 +345,7 @@ backup_follow(BackupSession *session, int64_t request)
 		/* a restore resets the key; the next backup is then a full one */
 		if (number_of(session->state, "requested") < request && session->facts.section != NULL)
 		{
-			if (!backup_patch(session, json_pack("{s:I}", "requested", (json_int_t) request)))
+			if (!backup_submit(session, &(NumberedRequest){ .number = request }))
 				return false;
 			deadline_ms = clock_now_ms() + BEGIN_TIMEOUT_MS;
 			continue;
