@@ -8,6 +8,9 @@
  *
  * Two things must hold for some time: the walsender gets no confirmation of its WAL, and the member
  * itself reports that it does not stream.  A standby that is only slow still reports streaming.
+ *
+ * The standby site is treated like a member, and reports through the witness.  Its leaders share one
+ * slot, so a leader that has lost power would otherwise keep its successor from streaming.
  *-------------------------------------------------------------------------
  */
 #include "postgres.h"
@@ -25,6 +28,8 @@
 #include "backend/compat.h"
 #include "backend/disconnect.h"
 #include "cluster/application_name.h"
+#include "cluster/sites.h"
+#include "node/host_witness.h"
 
 #define DEAD_MS 3000
 
@@ -38,13 +43,13 @@ typedef struct Suspect
 
 /* Any client can choose a member's name, but only one process can use its physical slot. */
 static bool
-uses_slot_of(const Member *member, pid_t pid)
+uses_slot_of(const char *owner, pid_t pid)
 {
 	char name[NAMEDATALEN];
 	ReplicationSlot *slot;
 	bool is_used = false;
 
-	member_slot_name(member->name, name);
+	member_slot_name(owner, name);
 	LWLockAcquire(ReplicationSlotControlLock, LW_SHARED);
 	slot = max_replication_slots > 0 ? SearchNamedReplicationSlot(name, false) : NULL;
 	if (slot != NULL)
@@ -58,13 +63,49 @@ uses_slot_of(const Member *member, pid_t pid)
 }
 
 static bool
-is_suspect(const Member *member, const HaSender *sender, const WatchedSender *watched,
-		   XLogRecPtr end)
+is_behind(const HaSender *sender, const WatchedSender *watched, XLogRecPtr end)
 {
-	return member != NULL && member->state == MEMBER_RUNNING && sender->flush_lsn < end &&
-		   strcmp(member->replication_state, "streaming") != 0 &&
-		   (watched->state == WALSNDSTATE_STREAMING || watched->state == WALSNDSTATE_CATCHUP) &&
-		   uses_slot_of(member, watched->pid);
+	return sender->flush_lsn < end &&
+		   (watched->state == WALSNDSTATE_STREAMING || watched->state == WALSNDSTATE_CATCHUP);
+}
+
+static bool
+member_reports_no_stream(const Member *member)
+{
+	return member != NULL && member->state == MEMBER_RUNNING &&
+		   strcmp(member->replication_state, "streaming") != 0;
+}
+
+/* This parses the keys of the witness, so it is called only for a walsender without progress. */
+static bool
+site_reports_no_stream(const Host *host)
+{
+	static SitesView sites;
+	const ClusterView *witness = host_witness_view(host);
+	const SiteReport *report;
+
+	if (witness == NULL || !host_witness_is_reachable(host))
+		return false;
+	sites_view_read(&sites, witness);
+	report = sites_other_report(&sites, host_settings(host)->multisite.name);
+	return report != NULL && !report->is_streaming;
+}
+
+/* "member" is NULL for the standby site. */
+static void
+terminate(pid_t pid, const Member *member)
+{
+	(void) kill(pid, SIGTERM);
+	if (member != NULL)
+		ereport(LOG, (errmsg("terminating the walsender of member \"%s\"", member->name),
+					  errdetail("The member reports that it does not stream, and process %d "
+								"keeps it from using its slot.",
+								(int) pid)));
+	else
+		ereport(LOG, (errmsg("terminating the walsender of the standby site"),
+					  errdetail("The site reports that it does not stream, and process %d "
+								"keeps it from using its slot.",
+								(int) pid)));
 }
 
 /* Call this after each observation of the walsenders.  May raise an ERROR. */
@@ -82,21 +123,23 @@ dead_senders_look(const Worker *worker, const HaPostgres *now, const WatchedSend
 	for (int i = 0; i < now->n_senders; i++)
 	{
 		const HaSender *sender = &now->senders[i];
-		const Member *member =
-			is_view_current ? application_name_member(view, sender->application_name) : NULL;
+		bool is_site = strcmp(sender->application_name, SITE_LINK_NAME) == 0;
+		const Member *member = is_view_current && !is_site
+								   ? application_name_member(view, sender->application_name)
+								   : NULL;
 		Suspect *suspect = &suspects[senders[i].index];
 
-		if (!is_suspect(member, sender, &senders[i], end))
+		if (!is_behind(sender, &senders[i], end) ||
+			!(is_site || member_reports_no_stream(member)) ||
+			!uses_slot_of(is_site ? SITE_LINK_NAME : member->name, senders[i].pid))
 			suspect->pid = 0;
 		else if (suspect->pid != senders[i].pid || suspect->flush_lsn != sender->flush_lsn)
 			*suspect = (Suspect){ senders[i].pid, sender->flush_lsn, now_ms };
+		else if (is_site && !site_reports_no_stream(worker->host))
+			suspect->since_ms = now_ms;
 		else if (now_ms >= suspect->since_ms + DEAD_MS && disconnect_client(suspect->pid))
 		{
-			(void) kill(suspect->pid, SIGTERM);
-			ereport(LOG, (errmsg("terminating the walsender of member \"%s\"", member->name),
-						  errdetail("The member reports that it does not stream, and process %d "
-									"keeps it from using its slot.",
-									(int) suspect->pid)));
+			terminate(suspect->pid, member);
 			suspect->since_ms = PG_INT64_MAX - DEAD_MS;
 		}
 	}
