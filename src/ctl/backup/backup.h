@@ -43,6 +43,7 @@ extern void backup_close(BackupSession *session);
 extern void backup_wait(BackupSession *session, int timeout_ms);
 extern bool backup_await(BackupSession *session, int64_t until_ms);
 extern bool backup_patch(BackupSession *session, json_t *patch);
+extern int64_t backup_next_request(const json_t *fields);
 extern bool backup_submit(BackupSession *session, const NumberedRequest *request);
 extern void backup_report_damage(Store *store, json_t *damage);
 extern int64_t backup_request(BackupSession *session, bool is_full);

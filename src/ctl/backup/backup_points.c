@@ -222,16 +222,13 @@ backup_points_request(const Ctl *ctl, bool waits)
 	Ctl coordinator = *ctl;
 	BackupSession session;
 	const Member *leader;
-	json_int_t request;
-	json_int_t served;
+	int64_t request;
 	bool ok;
 
 	if (!backup_open_group(&coordinator, CITUS_COORDINATOR, &session))
 		return false;
 	leader = backup_leader(&session.facts);
-	request = json_integer_value(restore_points_state(&session.facts, "requested"));
-	served = json_integer_value(restore_points_state(&session.facts, "served"));
-	request = (request > served ? request : served) + 1;
+	request = backup_next_request(json_object_get(session.facts.state, "points"));
 	ok = !restore_points_are_on(&session.facts) ||
 		 (leader != NULL && strverscmp(leader->product_version, "1.5") < 0) ||
 		 (submit(&session, request) && (!waits || follow(&session, request)));

@@ -94,6 +94,16 @@ backup_patch(BackupSession *session, json_t *patch)
 	return finish_write(session, outcome, &error);
 }
 
+/* The number for a new request, given an object with the fields "requested" and "served", or NULL. */
+int64_t
+backup_next_request(const json_t *fields)
+{
+	int64_t requested = number_of(fields, "requested");
+	int64_t served = number_of(fields, "served");
+
+	return (requested > served ? requested : served) + 1;
+}
+
 /* As store_request(), and update the session's facts.  Reports its failure. */
 bool
 backup_submit(BackupSession *session, const NumberedRequest *request)
@@ -138,14 +148,10 @@ int64_t
 backup_request(BackupSession *session, bool is_full)
 {
 	NumberedRequest request = { .mark = is_full ? "full_requested" : NULL };
-	int64_t requested;
-	int64_t served;
 	int64_t marked;
 
 	backup_wait(session, 0);
-	requested = number_of(session->state, "requested");
-	served = number_of(session->state, "served");
-	request.number = (requested > served ? requested : served) + 1;
+	request.number = backup_next_request(session->state);
 	if (!backup_submit(session, &request))
 		return 0;
 	marked = is_full ? number_of(session->state, request.mark) : 0;
