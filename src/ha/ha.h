@@ -799,6 +799,9 @@ extern void ha_site_status(const HaNode *node, int64_t now_ms, HaSiteStatus *sta
 /* Does this member hold the site lease for a limited time, while another site could take over? */
 extern bool ha_site_has_rival(const HaNode *node);
 
+/* Has the other site reported at or after "since_ms", by this node's clock, that it does not stream? */
+extern bool ha_site_other_lost_stream(const HaNode *node, int64_t since_ms);
+
 /* One row a member and reason: could it become primary now, and why (not)? */
 typedef struct HaExplanation
 {

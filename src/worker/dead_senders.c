@@ -29,7 +29,6 @@
 #include "backend/disconnect.h"
 #include "cluster/application_name.h"
 #include "cluster/sites.h"
-#include "node/host_witness.h"
 
 #define DEAD_MS 3000
 
@@ -76,21 +75,6 @@ member_reports_no_stream(const Member *member)
 		   strcmp(member->replication_state, "streaming") != 0;
 }
 
-/* This parses the keys of the witness, so it is called only for a walsender without progress. */
-static bool
-site_reports_no_stream(const Host *host)
-{
-	static SitesView sites;
-	const ClusterView *witness = host_witness_view(host);
-	const SiteReport *report;
-
-	if (witness == NULL || !host_witness_is_reachable(host))
-		return false;
-	sites_view_read(&sites, witness);
-	report = sites_other_report(&sites, host_settings(host)->multisite.name);
-	return report != NULL && !report->is_streaming;
-}
-
 /* "member" is NULL for the standby site. */
 static void
 terminate(pid_t pid, const Member *member)
@@ -135,9 +119,10 @@ dead_senders_look(const Worker *worker, const HaPostgres *now, const WatchedSend
 			suspect->pid = 0;
 		else if (suspect->pid != senders[i].pid || suspect->flush_lsn != sender->flush_lsn)
 			*suspect = (Suspect){ senders[i].pid, sender->flush_lsn, now_ms };
-		else if (is_site && !site_reports_no_stream(worker->host))
-			suspect->since_ms = now_ms;
-		else if (now_ms >= suspect->since_ms + DEAD_MS && disconnect_client(suspect->pid))
+		else if (now_ms >= suspect->since_ms + DEAD_MS &&
+				 (!is_site ||
+				  ha_site_other_lost_stream(host_node(worker->host), suspect->since_ms)) &&
+				 disconnect_client(suspect->pid))
 		{
 			terminate(suspect->pid, member);
 			suspect->since_ms = PG_INT64_MAX - DEAD_MS;

@@ -585,6 +585,45 @@ slot_is_kept_once_the_other_site_exists(void **state)
 	assert_true(ha_site_has_rival(node));
 }
 
+/* The leader of south reports one second later. */
+static void
+south_reports_stream(bool is_streaming, const char *state)
+{
+	static SiteReport report;
+
+	pass(1000);
+	report = *sites_report_of(&node->site.witness, "south");
+	report.at_ms += 1000;
+	report.is_streaming = is_streaming;
+	report.n_members = report.n_all_members = 1;
+	snprintf(report.member, sizeof(report.member), "south1");
+	snprintf(report.members[0].name, sizeof(report.members[0].name), "south1");
+	snprintf(report.members[0].state, sizeof(report.members[0].state), "%s", state);
+	set_witness(SITE_KEY_REPORT_2, site_report_to_text(&report));
+	tell_witness();
+}
+
+static void
+only_a_new_report_shows_a_lost_stream(void **state)
+{
+	int64_t since_ms;
+
+	(void) state;
+	start_primary_site();
+	south_reports_stream(false, "running");
+	pass(1000);
+	since_ms = now;
+	assert_false(ha_site_other_lost_stream(node, since_ms));
+	south_reports_stream(true, "streaming");
+	assert_false(ha_site_other_lost_stream(node, since_ms));
+	south_reports_stream(false, "starting");
+	assert_false(ha_site_other_lost_stream(node, since_ms));
+	south_reports_stream(false, "in archive recovery");
+	assert_true(ha_site_other_lost_stream(node, since_ms));
+	tell_witness_reachable(false);
+	assert_false(ha_site_other_lost_stream(node, since_ms));
+}
+
 int
 main(void)
 {
@@ -617,6 +656,7 @@ main(void)
 		TEST(observe_lifts_the_fence_once_the_witness_knows),
 		TEST(wrong_witness_is_refused),
 		TEST(slot_is_kept_once_the_other_site_exists),
+		TEST(only_a_new_report_shows_a_lost_stream),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
