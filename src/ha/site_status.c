@@ -312,7 +312,7 @@ ha_site_has_rival(const HaNode *node)
 
 /*
  * See ha.h.  An older report does not count, because it stays if that site loses the witness.  Nor
- * does that of a leader that is starting, which may stream without knowing it.
+ * does that of a leader whose server accepts no connections yet: it may stream without knowing it.
  */
 bool
 ha_site_other_lost_stream(const HaNode *node, int64_t since_ms)
@@ -323,8 +323,8 @@ ha_site_other_lost_stream(const HaNode *node, int64_t since_ms)
 	if (other == NULL || other->is_streaming || site->is_silent || site->other_seen_ms < since_ms)
 		return false;
 	for (int i = 0; i < other->n_members; i++)
-		if (strcmp(other->members[i].name, other->member) == 0 &&
-			strcmp(other->members[i].state, member_state_name(MEMBER_STARTING)) == 0)
-			return false;
-	return true;
+		if (strcmp(other->members[i].name, other->member) == 0)
+			return strcmp(other->members[i].state, member_state_name(MEMBER_RUNNING)) == 0 ||
+				   strcmp(other->members[i].state, "in archive recovery") == 0;
+	return false;
 }

@@ -618,6 +618,10 @@ only_a_new_report_shows_a_lost_stream(void **state)
 	assert_false(ha_site_other_lost_stream(node, since_ms));
 	south_reports_stream(false, "starting");
 	assert_false(ha_site_other_lost_stream(node, since_ms));
+	south_reports_stream(false, "restarting");
+	assert_false(ha_site_other_lost_stream(node, since_ms));
+	south_reports_stream(false, "running");
+	assert_true(ha_site_other_lost_stream(node, since_ms));
 	south_reports_stream(false, "in archive recovery");
 	assert_true(ha_site_other_lost_stream(node, since_ms));
 	tell_witness_reachable(false);
