@@ -11,6 +11,8 @@ if [ -z "$dir" ]; then
 	echo "usage: $0 VERSION DIR" >&2
 	exit 2
 fi
+# micromamba writes a relative prefix into the programs if no part of it exists yet
+dir=$(realpath -m "$dir")
 case $version in
 	*.*) ;;
 	*)
@@ -24,7 +26,7 @@ case $version in
 esac
 if [ "$version" = 19 ]; then
 	# The servers of root's tests run as another user, who may be unable to read the work tree.
-	if [ "$(id -u)" -eq 0 ]; then dir=/var/cache/patroni_bgw-tests/$version; else dir=$(realpath -m "$dir"); fi
+	[ "$(id -u)" -ne 0 ] || dir=/var/cache/patroni_bgw-tests/$version
 	if ! [ -e "$dir/complete" ]; then
 		rm -rf "$dir"
 		"$(dirname "$0")/unpack-server.sh" experimental "$version" "$dir" >&2 || exit 1
@@ -51,4 +53,4 @@ if ! [ -e "$dir/installed" ]; then
 	[ -e /usr/include/xlocale.h ] || echo '#include <locale.h>' > "$dir/include/server/xlocale.h"
 	touch "$dir/installed"
 fi
-echo "$(cd "$dir" && pwd)/bin/pg_config"
+echo "$dir/bin/pg_config"
