@@ -264,6 +264,8 @@ sub try_way
 	$name = "$route, $name";
 	return if $name !~ ($ENV{PATRONI_TEST_WAYS} // '.');
 	await("a client writes before $name", qr/^0/, sub { write_through($route) });
+	# Only the standby sees this fault.  A busy period that has ended before it must not end the report.
+	$hosts->on($app, "PGPASSWORD=secret $psql '$route{direct}'", input => 'INSERT INTO t VALUES (1);' x 500 . 'SELECT pg_sleep(2);') if $name =~ /VALID UNTIL/;
 	$fault->();
 	my $is_done = eval { check_stopped($route, $name, $way); 1 };
 

@@ -223,19 +223,25 @@ is_known_writer(const OutcomeClient *client, const OutcomeClient *failing)
 /*
  * Do the primary's transactions show that this client of a standby is not the one that matters?
  * They include those of a DBA who works on the outage, so only twice as many as it has failures
- * end a report.
+ * end a report.  Those before its first failure say nothing about the outage.
  */
 static bool
 primary_outweighs(const OutcomeClient *failing, const OutcomeFacts *facts, bool did_stop)
 {
 	int64_t balance = 0;
+	bool has_twice_as_many = false;
 
-	if (!did_stop)
-		return failing_age(&failing->window, &facts->primary, failing->failure, false) < 0;
+	if (failing_age(&failing->window, &facts->primary, failing->failure, did_stop) >= 0)
+		return false;
 	for (int age = 0; age < OUTCOME_WINDOW_SECONDS; age++)
-		balance += facts->primary.counts[age][OUTCOME_COMMIT] -
-				   2 * (int64_t) failing->window.counts[age][failing->failure];
-	return balance > 0;
+	{
+		int64_t n_failures = failing->window.counts[age][failing->failure];
+
+		balance += facts->primary.counts[age][OUTCOME_COMMIT] - 2 * n_failures;
+		if (n_failures > 0)
+			has_twice_as_many = balance > 0;
+	}
+	return !did_stop || has_twice_as_many;
 }
 
 /* Invariant (3), for the failing client that has written last. */

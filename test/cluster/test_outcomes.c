@@ -376,6 +376,37 @@ a_standby_reports_only_writers_that_miss_the_primary(void **state)
 }
 
 static void
+a_standby_ignores_the_writes_before_the_outage(void **state)
+{
+	(void) state;
+	facts.is_standby = true;
+	primary_rate = 100;
+	assert_int_equal(run(60), 0);
+	primary_rate = 0;
+	rates[APP][OUTCOME_HOST_ERROR] = 3;
+	assert_int_equal(run(10), 6);
+	primary_rate = 4;
+	assert_int_equal(run(60), 60);
+}
+
+static void
+a_standby_keeps_its_report_after_the_last_other_writer_stops(void **state)
+{
+	int n_lowered = 0;
+
+	(void) state;
+	facts.is_standby = true;
+	/* one failure in 7 s; the report begins with the third one after the last commit */
+	for (int second = 0; second < 126; second++)
+	{
+		primary_rate = second < 63 ? 100 : 0;
+		rates[APP][OUTCOME_HOST_ERROR] = second % 7 == 0;
+		n_lowered += run(1);
+	}
+	assert_int_equal(n_lowered, 126 - (63 + 2 * 7));
+}
+
+static void
 failures_are_dropped_by_a_cause_or_a_long_pause(void **state)
 {
 	(void) state;
@@ -413,6 +444,8 @@ main(void)
 		TEST(without_writers_all_clients_stand_in),
 		TEST(a_read_only_default_needs_clients_that_fail_by_it),
 		TEST(a_standby_reports_only_writers_that_miss_the_primary),
+		TEST(a_standby_ignores_the_writes_before_the_outage),
+		TEST(a_standby_keeps_its_report_after_the_last_other_writer_stops),
 		TEST(failures_are_dropped_by_a_cause_or_a_long_pause),
 	};
 
