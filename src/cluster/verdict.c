@@ -104,11 +104,29 @@ verdict_leader(const ClusterView *view, bool is_paused, Member *unlisted)
 	return voters_primary(view, unlisted) != NULL ? unlisted->name : "";
 }
 
-/* Did the member respond without knowing its server's state?  Asking again may help. */
-bool
-verdict_status_is_unknown(const json_t *status)
+/* Did the member respond without knowing its server's state? */
+static bool
+status_is_unknown(const json_t *status)
 {
 	return member_state_from_name(text_of(status, "state")) == MEMBER_STATE_UNKNOWN;
+}
+
+/* NULL unless the status is that of a primary with patroni_bgw. */
+static const json_t *
+commits_blocked_field(const json_t *status)
+{
+	return json_object_get(json_object_get(status, "patroni_bgw"), "commits_blocked");
+}
+
+/*
+ * Can a leader without a fault have this status for a moment?  The caller then asks again, for up
+ * to VERDICT_DOUBT_MS.  The state is unknown whenever the worker needs more than 100 ms to answer,
+ * as on a busy host.  Commits are blocked while a synchronous standby reconnects or is added.
+ */
+bool
+verdict_status_is_doubtful(const json_t *status)
+{
+	return status_is_unknown(status) || json_is_true(commits_blocked_field(status));
 }
 
 /* --- are writes accepted? --- */
@@ -185,7 +203,7 @@ static bool
 commits_are_blocked(const VerdictFacts *facts)
 {
 	const json_t *status = facts->leader->status;
-	const json_t *told = json_object_get(json_object_get(status, "patroni_bgw"), "commits_blocked");
+	const json_t *told = commits_blocked_field(status);
 	Lsn confirmed;
 
 	if (told != NULL)
@@ -325,7 +343,7 @@ judge_writes(Judgement *judgement)
 	else if (leader->contact == LEADER_UNREACHABLE)
 		verdict_add(judgement, REASON_LEADER_UNREACHABLE, name, hint_if_node_is_up(judgement, name),
 					"leader \"%s\" does not respond", name);
-	else if (leader->contact == LEADER_PORT_ONLY || verdict_status_is_unknown(leader->status))
+	else if (leader->contact == LEADER_PORT_ONLY || status_is_unknown(leader->status))
 		verdict_add(judgement, REASON_LEADER_STATE_UNKNOWN, name, NULL,
 					"leader \"%s\" does not report whether it accepts writes", name);
 	else if (member_state_from_name(text_of(leader->status, "state")) != MEMBER_RUNNING)

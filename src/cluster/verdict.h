@@ -24,11 +24,8 @@
 #define DCS_SERVER_NAME_MAX 300
 #define VERDICT_PLANNED_MAX 1024
 
-/*
- * A leader's state is unknown whenever its worker needs more than 100 ms to answer, as on a busy
- * host.  That counts only if the repeated requests of so many milliseconds have had that result.
- */
-#define VERDICT_UNKNOWN_MS 2000
+/* A doubtful status counts only if the repeated requests of so many milliseconds have had one. */
+#define VERDICT_DOUBT_MS 2000
 
 typedef enum DcsServerState
 {
@@ -112,7 +109,7 @@ struct VerdictFacts
 };
 
 extern const char *verdict_leader(const ClusterView *view, bool is_paused, Member *unlisted);
-extern bool verdict_status_is_unknown(const json_t *status);
+extern bool verdict_status_is_doubtful(const json_t *status);
 extern bool verdict_commits_are_stuck(const json_t *before, const json_t *now);
 extern json_t *verdict_of(const VerdictFacts *observed);
 

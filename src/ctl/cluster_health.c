@@ -96,7 +96,7 @@ commits_are_stuck(Ctl *ctl, const CtlMember *leader, const json_t *status)
 static void
 ask_leader(Ctl *ctl, const CtlMember *leader, LeaderReport *report)
 {
-	int64_t until_ms = clock_now_ms() + VERDICT_UNKNOWN_MS;
+	int64_t until_ms = clock_now_ms() + VERDICT_DOUBT_MS;
 	PortProbe port;
 
 	while (leader != NULL)
@@ -104,7 +104,7 @@ ask_leader(Ctl *ctl, const CtlMember *leader, LeaderReport *report)
 		json_decref(report->status);
 		report->status = member_get_json(ctl, leader, NULL);
 		if (json_object_get(report->status, "state") == NULL ||
-			!verdict_status_is_unknown(report->status) || clock_now_ms() >= until_ms)
+			!verdict_status_is_doubtful(report->status) || clock_now_ms() >= until_ms)
 			break;
 		(void) poll(NULL, 0, AGAIN_MS);
 	}

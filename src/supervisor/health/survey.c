@@ -82,7 +82,7 @@ struct Survey
 	int64_t leader_asked_ms;
 	int64_t confirm_after_ms; /* counts from leader_asked_ms */
 	int64_t reported_ms;
-	int64_t unknown_ms; /* since when the leader has not known its state; 0 = it has */
+	int64_t doubt_ms; /* since when the leader's statuses are doubtful; 0 = they are not */
 	PortProbe port;
 
 	int64_t turn_ms; /* of the last call of survey_turn(); 0 = none */
@@ -215,7 +215,7 @@ take_status(Survey *survey, const char *text)
 	if (json_object_get(status, "state") == NULL)
 	{
 		json_decref(status);
-		survey->unknown_ms = 0;
+		survey->doubt_ms = 0;
 		/* the previous status is outdated, whatever the result of the probe will be */
 		if (survey->report.contact == LEADER_RESPONDED)
 			take_report(survey, LEADER_PORT_ONLY, NULL);
@@ -225,11 +225,11 @@ take_status(Survey *survey, const char *text)
 		return;
 	}
 	survey->step = STEP_IDLE;
-	if (!verdict_status_is_unknown(status))
-		survey->unknown_ms = 0;
-	else if (survey->unknown_ms == 0)
-		survey->unknown_ms = clock_now_ms();
-	if (survey->unknown_ms == 0 || clock_now_ms() >= survey->unknown_ms + VERDICT_UNKNOWN_MS)
+	if (!verdict_status_is_doubtful(status))
+		survey->doubt_ms = 0;
+	else if (survey->doubt_ms == 0)
+		survey->doubt_ms = clock_now_ms();
+	if (survey->doubt_ms == 0 || clock_now_ms() >= survey->doubt_ms + VERDICT_DOUBT_MS)
 		take_report(survey, LEADER_RESPONDED, status);
 	else
 	{
@@ -264,7 +264,7 @@ ask_leader(Survey *survey)
 	const Member *member;
 
 	if (strcmp(survey->asked.name, leader_name(survey)) != 0)
-		survey->unknown_ms = 0;
+		survey->doubt_ms = 0;
 	survey->asked = new_report(survey);
 	if (survey->asked.name[0] == '\0')
 		return;
@@ -626,7 +626,7 @@ forget_outdated_report(Survey *survey, int64_t now_ms)
 	if (!was_stalled(survey, now_ms))
 		return;
 	survey->report.name[0] = '\0';
-	survey->leader_asked_ms = survey->unknown_ms = 0;
+	survey->leader_asked_ms = survey->doubt_ms = 0;
 	survey->has_news = true;
 }
 
