@@ -137,6 +137,9 @@ for my $who ('patroni_bgw', "Patroni $version")
 			my @all;
 
 			$cluster->wait_for("the calls of $what", sub { (@all = calls($node, 'calls')) - $first >= (() = $wanted =~ /on_/g) }, or_undef => 1);
+
+			# If the shutdown is slow, Patroni releases the lock and changes its role first: see on_shutdown() in its ha.py.
+			$all[$first] =~ s/^on_stop \Kdemoted$/$primary/ if @program && $what eq 'switchover' && @all > $first;
 			is(join(', ', @all[ $first .. $#all ]), $wanted, "$who: $what, on $node->{name}");
 			$taken{$node} = @all;
 		}
