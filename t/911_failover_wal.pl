@@ -21,8 +21,8 @@ $cluster->switch_to($lost);
 $cluster->settle;
 
 # A delay stands for a long replay.  After the crash, that can begin again on the first timeline.
-$slow->sql(q{ALTER SYSTEM SET recovery_min_apply_delay = '1h'});
-$slow->sql('SELECT pg_reload_conf()');
+$slow->{config}{postgresql}{recovery_conf} = { recovery_min_apply_delay => '1h' };
+$slow->reconfigure;
 $slow->wait_for_sql(q{SELECT current_setting('recovery_min_apply_delay') = '1h'});
 $behind->stop;
 $lost->sql('INSERT INTO t VALUES (0)');
@@ -36,13 +36,15 @@ $slow->start;
 $slow->wait_for_sql('SELECT pg_last_wal_receive_lsn() IS NULL');
 my $key = $cluster->wait_for('its position', sub { my $found = $cluster->key_json('members/node3'); $found->{replay_lsn} && $found });
 
+cmp_ok($key->{replay_lsn}, '<', $end, 'the commits are not replayed');
 cmp_ok($key->{xlog_location}, '>=', $end, 'a restarted standby reports the WAL that it has stored');
 cmp_ok($key->{xlog_location}, '<=', $lost->sql(q{SELECT pg_current_wal_flush_lsn() - '0/0'}), '... and no more');
 $lost->kill9;
 $behind->start;
 $cluster->wait_for_leader(is => $slow);
 is($slow->sql('SELECT count(*) FROM t'), 50001, 'it is promoted with those commits');
-$slow->sql('ALTER SYSTEM RESET recovery_min_apply_delay');
+delete $slow->{config}{postgresql}{recovery_conf};
+$slow->reconfigure;
 $lost->start;
 $cluster->settle;
 
