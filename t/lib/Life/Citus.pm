@@ -65,6 +65,18 @@ sub failover
 	return $self->fail_group($self->{groups}[1]);
 }
 
+# The coordinator is back first, and is checked while the workers are not.
+sub reboot
+{
+	my ($self) = @_;
+	my ($coordinators, $workers) = $self->groups;
+
+	$self->lose($self->nodes);
+	$self->revive(@$coordinators);
+	$self->wait_for_output('check misses the workers', qr/Citus cannot connect to group 1/, $coordinators->[0], 'patroni_ctl check');
+	return $self->revive(@$workers);
+}
+
 # citus_prepare_pg_upgrade() creates tables too.
 sub allow_earlier_minor_version
 {

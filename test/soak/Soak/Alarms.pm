@@ -15,7 +15,7 @@ my %EXPLAINS = (
 		|not_replicating|single_copy|no_candidate|citus_group_down|site_(?:no_primary|not_following|cannot_take_over|late|problem)/x,
 	# A host or its network fails, or a node is added or removed.
 	host => qr/member_(?:down|unreachable|stalled)|leader_(?:unreachable|stalled)|voters_awaited|dcs_\w+|failsafe_active|primary_without_dcs
-		|witness_\w+|site_\w+|no_site_lease|writes_fail/x,
+		|witness_\w+|site_\w+|no_site_lease|writes_fail|citus_cannot_connect/x,
 	# The DCS servers restart one at a time, and the standbys reconnect.
 	rotation => qr/dcs_(?:server_down|server_not_voting|no_spare_vote)|not_replicating|single_copy|no_candidate/,
 	crash => qr/crashes|failover_withheld|(?:member|leader)_stalled/,
