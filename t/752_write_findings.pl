@@ -149,6 +149,9 @@ my $postmaster = $leader->postmaster_pid;
 my ($limit) = PatroniCluster::slurp("/proc/$postmaster/limits") =~ /Max open files +(\d+)/;
 
 $leader->sql($_) for 'ALTER SYSTEM RESET ALL', 'SELECT pg_reload_conf()';
+
+# It would exit if it lost its descriptors in the middle of that reload.
+$leader->wait_for_sql(q{SELECT current_setting('ssl_passphrase_command') = ''});
 $offset = $leader->log_size;
 system('prlimit', '--nofile=3:', '--pid', $postmaster) == 0 or die "prlimit failed\n";
 kill 'HUP', $postmaster;
