@@ -116,7 +116,7 @@ spec:
               labelSelector: {matchLabels: {application: patroni, cluster-name: batman}}
       containers:
         - name: postgres
-          image: patroni-bgw:1.8.0
+          image: patroni-bgw:2.0.0
           securityContext: {readOnlyRootFilesystem: true, allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
           envFrom: [{secretRef: {name: batman}}]
           env:

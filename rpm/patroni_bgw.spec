@@ -9,7 +9,7 @@
 %global _lto_cflags %{nil}
 
 Name:		patroni_bgw
-Version:	1.8.0
+Version:	2.0.0
 Release:	1%{?dist}
 Summary:	High availability for PostgreSQL: supervisor and command line
 License:	PostgreSQL

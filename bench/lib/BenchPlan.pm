@@ -7,7 +7,7 @@ use warnings;
 
 use List::Util qw(pairkeys pairmap pairs);
 
-use constant PREVIOUS => 'eb2826e2';
+use constant PREVIOUS => '730dcc0a';
 
 my %default = (ttl => 30, loop_wait => 10, retry_timeout => 10);
 my %tuned = (ttl => 20, loop_wait => 1, retry_timeout => 3, primary_start_timeout => 0);

@@ -7,7 +7,10 @@
 #ifndef PATRONI_BASE_VERSION_H
 #define PATRONI_BASE_VERSION_H
 
-#define PATRONI_BGW_VERSION "1.8.0"
+#define PATRONI_BGW_VERSION "2.0.0"
+
+/* The previous release, which is the only other one that runs beside this one. */
+#define OLDEST_PEER_VERSION "1.8"
 
 /*
  * Published as "version" in the member key and by REST: members that run
