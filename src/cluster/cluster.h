@@ -408,6 +408,7 @@ extern void member_free(Member *member);
 extern bool member_copy(Member *to, const Member *from);
 extern void member_from_text(Member *member, const char *text);
 extern char *member_to_text(const Member *member);
+extern bool member_is_peer(const Member *member);
 extern void member_tags_from_json(MemberTags *tags, const char *json);	/* NULL = defaults */
 
 extern void failover_from_text(FailoverRequest *request, const char *text);

@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/version.h"
 #include "cluster/member_wait.h"
 
 /* Make an empty member, state unknown.  Pairs with member_free(). */
@@ -304,4 +305,11 @@ member_to_text(const Member *member)
 #undef PUT
 #undef PUT_RAW
 	return cluster_json_write(cluster_json_end(object, ok));
+}
+
+/* Does the member run this release, the previous one, or a later one?  Patroni's members do not. */
+bool
+member_is_peer(const Member *member)
+{
+	return strverscmp(member->product_version, OLDEST_PEER_VERSION) >= 0;
 }

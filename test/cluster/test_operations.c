@@ -237,32 +237,33 @@ a_race_is_noticed_after_the_write(void **state)
 }
 
 static bool
-reaches(const char *dcs, const char *version, Intent intent)
+takes_part(const char *value, Error *why)
 {
-	char value[80];
 	const ClusterKey key = { .name = "members/a", .value = value, .session = "1", .version = 1 };
 	ClusterView view;
-	Error why;
 	bool ok;
 
-	snprintf(value, sizeof(value), "{\"node_id\":\"3fa2\",\"product_version\":\"%s\"}", version);
 	cluster_view_init(&view);
 	cluster_view_apply(&view, &key);
-	ok = operations_reach_members(dcs, &view, intent, &why);
+	ok = operations_require_peers(&view, why);
 	cluster_view_free(&view);
 	return ok;
 }
 
 static void
-a_member_that_cannot_be_started_is_not_stopped(void **state)
+only_this_release_and_the_previous_one_take_part(void **state)
 {
+	Error why;
+
 	(void) state;
-	assert_false(reaches("zookeeper", "1.5.0", INTENT_STOP));
-	assert_false(reaches("kubernetes", "1.5.0", INTENT_RESTORE));
-	assert_true(reaches("zookeeper", "1.5.0", INTENT_SWITCHOVER));
-	assert_true(reaches("zookeeper", "1.6.0", INTENT_STOP));
-	assert_true(reaches("zookeeper", "1.10.0", INTENT_STOP));
-	assert_true(reaches("consul", "1.5.0", INTENT_STOP));
+	assert_true(takes_part("{\"product_version\":\"1.8.0\"}", &why));
+	assert_true(takes_part("{\"product_version\":\"2.0.0\"}", &why));
+	assert_true(takes_part("{\"product_version\":\"10.1.0\"}", &why));
+	assert_false(takes_part("{\"product_version\":\"1.7.0\"}", &why));
+	assert_string_equal(why.detail, "It runs version 1.7.0.");
+	assert_false(takes_part("{\"version\":\"4.0.7\"}", &why));
+	assert_non_null(strstr(why.detail, "It runs Patroni"));
+	assert_false(takes_part("{}", NULL));
 }
 
 int
@@ -273,7 +274,7 @@ main(void)
 		cmocka_unit_test(leftovers_forbid_nothing),
 		cmocka_unit_test(the_record_says_who_owns_the_pause),
 		cmocka_unit_test(a_race_is_noticed_after_the_write),
-		cmocka_unit_test(a_member_that_cannot_be_started_is_not_stopped),
+		cmocka_unit_test(only_this_release_and_the_previous_one_take_part),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

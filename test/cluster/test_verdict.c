@@ -150,8 +150,6 @@ test_leader_refuses_writes(void **state)
 	assert_judged("down refused: leader_stalled");
 	leader_says(PRIMARY(BOTH, ",\"patroni_bgw\":{\"commits_blocked\":true}"));
 	assert_judged("down refused: commits_blocked");
-	leader_says(PRIMARY(BOTH, ",\"patroni_bgw\":{\"route_problem\":\"could not query\"}"));
-	assert_judged("degraded accepted: pgbouncer_not_routed");
 	leader.name[0] = '\0';
 	assert_judged("down refused: no_leader");
 	put("leader", NULL);
@@ -294,7 +292,7 @@ static void
 test_proxies(void **state)
 {
 	(void) state;
-	leader_says(PRIMARY(BOTH, ",\"patroni_bgw\":{\"route_problem\":\"x\",\"failed_proxies\":["
+	leader_says(PRIMARY(BOTH, ",\"patroni_bgw\":{\"failed_proxies\":["
 							  "{\"type\":\"haproxy\",\"host\":\"lb1\",\"problem\":\"x\"},"
 							  "{\"type\":\"pgbouncer\",\"host\":\"lb2\",\"problem\":\"x\"}]}"));
 	assert_judged("degraded accepted: haproxy_unreachable pgbouncer_not_routed");

@@ -864,14 +864,14 @@ judges_candidates_by_their_slots(void **state)
 	{
 		ClusterSlot listed = { .name = "feed",
 							   .kind = table[i].is_declared ? CLUSTER_SLOT_PERMANENT
-															: CLUSTER_SLOT_KEPT };
+															: CLUSTER_SLOT_KEPT,
+							   .generation = 5 };
 		UserSlots list = USER_SLOTS_NONE;
 		HaPeer peer = { .missing_slots = table[i].missing };
 
 		start_keeping(start_leader, NULL);
 		use_slots(table[i].is_declared ? FEED : "", "");
 		assert_false(ha_slots_would_be_lost(node, &peer, text));
-		/* the answer is that of 1.5.0, whose fingerprint has no generations */
 		add_logical("feed")->mark = (SlotMark){ SLOT_ORIGIN_PRIMARY, 5 };
 		tell_postgres();
 		ha_slots_update_list(node);

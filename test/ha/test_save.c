@@ -126,7 +126,7 @@ fill(HaNode *filled)
 	filled->grant.lacks = 13;
 	filled->grant.session_ms = 10000;
 	filled->lease.left_fence_ms = 14;
-	filled->lease.was_down_paused = filled->lease.is_overruled = true;
+	filled->lease.was_down_paused = true;
 	filled->goal = HA_GOAL_DEMOTE;
 	filled->goal_since_ms = now - 15;
 	strcpy(filled->goal_data.candidate, "node\xc3\xa4");
@@ -206,7 +206,7 @@ the_text_stays(void **state)
 		"\"repair.restarted_lsn\": 0, "
 		"\"repair.needs_clone\": false, \"repair.refused_leader\": \"\", "
 		"\"goal_is_automatic\": false, \"goal_from_source\": true, \"goal_is_delta\": true, "
-		"\"left_fence_ms\": 14, \"was_down_paused\": true, \"is_overruled\": true, "
+		"\"left_fence_ms\": 14, \"was_down_paused\": true, "
 		"\"seen_timeline\": 21, \"is_source_unsure\": true, \"is_paused\": false, "
 		"\"is_standby_cluster\": false, "
 		"\"session_ms\": 10000, "

@@ -247,7 +247,7 @@ change_release(json_t *message)
 		"announced_role", "handled_request", "member_text", "renewed_ms", "next_id",
 		"is_giving_away", "request_problem", "has_bootstrap_failed", "checked_with",
 		"primary_timeline", "is_uncompared", "knows_past", "is_checked_running", "left_fence_ms",
-		"was_down_paused", "is_overruled",
+		"was_down_paused",
 		"seen_timeline", "is_source_unsure", "primary_from",
 		"scheduled_restart", "is_paused", "config_version", "is_bootstrap_void",
 	};
