@@ -14,7 +14,7 @@
 #   make arm64-check   cross-build for arm64 and run the unit tests under QEMU
 #   make dist       the archive for PGXN, in $(BUILD)
 
-.PHONY: install install-modules install-programs install-compat html install-html uninstall deb repo deb-check image-check rpm arm64-check dist
+.PHONY: check-running install install-modules install-programs install-compat html install-html uninstall deb repo deb-check image-check rpm arm64-check dist
 
 PKGLIBDIR = $(shell $(PG_CONFIG) --pkglibdir)
 SHAREDIR  = $(shell $(PG_CONFIG) --sharedir)
@@ -26,12 +26,15 @@ SERVER_HOME   = /var/lib/postgresql
 
 install: install-modules install-programs
 
-install-modules: modules
+check-running:
+	@[ -n '$(DESTDIR)' ] || scripts/check-running.sh
+
+install-modules: check-running modules
 	$(INSTALL) -d '$(DESTDIR)$(PKGLIBDIR)' '$(DESTDIR)$(SHAREDIR)/extension'
 	$(INSTALL) -m 755 $(BUILD)/patroni_bgw.so $(BUILD)/patroni_worker.so '$(DESTDIR)$(PKGLIBDIR)'
 	$(INSTALL) -m 644 extension/*.sql patroni_bgw.control '$(DESTDIR)$(SHAREDIR)/extension'
 
-install-programs: programs $(BUILD)/patroni.yml.5 $(BUILD)/patroni_supervisor.1 $(BUILD)/patroni_store.1 $(BUILD)/patroni_ctl.1
+install-programs: check-running programs $(BUILD)/patroni.yml.5 $(BUILD)/patroni_supervisor.1 $(BUILD)/patroni_store.1 $(BUILD)/patroni_ctl.1
 	$(INSTALL) -d '$(DESTDIR)$(BINDIR)' '$(DESTDIR)$(UNITDIR)' '$(DESTDIR)$(SYSCONFDIR)' '$(DESTDIR)$(DOCDIR)/docs/internals' \
 		'$(DESTDIR)$(DOCDIR)/examples' '$(DESTDIR)$(BASHDIR)' '$(DESTDIR)$(MANDIR)/man1'
 	$(INSTALL) -m 755 $(BUILD)/patroni_supervisor $(BUILD)/patroni_store $(BUILD)/patroni_ctl '$(DESTDIR)$(BINDIR)'

@@ -194,10 +194,10 @@ UPGRADES = 15.18-17 17-18
 major-upgrades: all $(BUILD)/patroni_replay
 	@+scripts/major-upgrades.sh $(UPGRADES)
 
-# What only it can find: a change of leader in which members of an earlier release and of this one misunderstand each other.
+# What only it can find: a change of leader in which members of the previous release and of this one misunderstand each other.
 RUNS = 20
 mixed-releases: all $(BUILD)/patroni_replay
-	@RUNS='$(RUNS)' scripts/tap.sh t/183_mixed_upgrade.pl t/294_mixed_1_1.pl
+	@RUNS='$(RUNS)' scripts/tap.sh t/183_mixed_upgrade.pl
 
 # What only it can find: memory errors of supervisor and worker while servers, networks and stores fail.
 tap-sanitized:

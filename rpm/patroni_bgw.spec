@@ -72,6 +72,10 @@ make install install-compat %{make_options} DESTDIR=%{buildroot} PREFIX=%{_prefi
 	SERVER_BINDIR=%{pginstdir}/bin SERVER_HOME=/var/lib/pgsql PATRONI_CONFIG=%{_sysconfdir}/patroni/patroni.yml DEBIAN_METHODS=
 install -D compat/services.sh %{buildroot}%{services}
 
+%pre -f scripts/check-running.sh
+
+%pre -n %{name}_%{pgmajorversion} -f scripts/check-running.sh
+
 %preun
 if [ "$1" -eq 0 ] && [ -d /run/systemd/system ]; then
 	systemctl stop 'patroni_supervisor@*.service' || :

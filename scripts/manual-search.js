@@ -36,7 +36,6 @@
 	/* These pages repeat the words of the general ones, and count less unless the query names their subject. */
 	const SPECIAL_PAGES = Object.entries({
 		"citus": /citus|shard|coordinator|worker/,
-		"earlier-releases": /downgrad|release/,
 		"migrate-from-patroni": /migrat|differ|compat|ansible|autobase/,
 		"move-in": /migrat|logical|rds/,
 		"multisite": /site|cent(er|re)|region|zone|\bd[cr]s?\b|standby (cluster|leader)/,

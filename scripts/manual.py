@@ -211,8 +211,6 @@ def build_book(directory: str, version: str, terms: Terms, source: Path, output:
         if place_of(page).startswith("internals/") != (directory == "docs/internals"):
             continue
         text = rewrite_links(page, source, output) + "".join(navigation.get(page, []))
-        if text.startswith("# Moved"):
-            text = "---\norphan: true\n---\n" + text
         write((source / link_to(index, page)).with_suffix(".md"), text.encode())
 
     title = f"patroni_bgw {version} {BOOKS[directory]}"

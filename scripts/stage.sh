@@ -64,7 +64,7 @@ for file in patroni_supervisor patroni_ctl patroni_replay patroni_store store_co
 done
 # another build of it: make fuzz-node
 [ -z "$STAGE_SUPERVISOR" ] || cp "$STAGE_SUPERVISOR" "$stage/bin/patroni_supervisor"
-# what the tests of upgrades start with: see old-releases.sh
+# what the tests of upgrades start with: see previous-release.sh
 for stamp in "$build"/release-*/built-for-*; do
 	[ -e "$stamp" ] || continue
 	release=$(dirname "$stamp")

@@ -17,7 +17,7 @@ default=$("${PG_CONFIG:-pg_config}" --version | sed 's/^PostgreSQL \([0-9]*\).*/
 mkdir "$stages" || exit 1
 
 if grep -q '^use \(TwoReleases\|UpgradeTests\)\b' $files; then
-	"$here/old-releases.sh" "$build" || exit 1
+	"$here/previous-release.sh" "$build" || exit 1
 fi
 if grep -q "store => 'Consul'" $files || echo "$*" | grep -q 'STORE=Consul' || echo "$*" | grep -q KIND=consul; then
 	"$here/test-store.sh" consul consul

@@ -1,4 +1,4 @@
-# A running cluster of release 1.0.0 becomes one of this release, member by member, while clients write: first the
+# A running cluster of the previous release becomes one of this release, member by member, while clients write: first the
 # supervisor, then the worker in the server that runs on, then the server.  Members of both releases understand each other.
 
 use strict;
@@ -8,17 +8,14 @@ use PatroniCluster;
 use Test::More;
 use UpgradeTests qw(start_old_cluster check_cluster upgrade_supervisors upgrade_servers);
 
-my $cluster = start_old_cluster('1.0.0', dcs => { LONG_LEASE });
+my $cluster = start_old_cluster(dcs => { LONG_LEASE });
 
 upgrade_supervisors($cluster);
 
-# A server of that release does not record how much of its WAL it has acknowledged.
-my $killed = $cluster->leader;
-my $offset = $killed->log_size;
-$killed->kill9_part('postmaster');
+# The new supervisor reads what the old library has left in shared memory.
+$cluster->leader->kill9_part('postmaster');
 $cluster->wait_for_leader;
 check_cluster($cluster, 'the postmaster of an old server is killed');
-unlike($killed->log_text($offset), qr/contain no acknowledged commit|hold nothing that clients were told of/, 'so all of its WAL counts');
 
 upgrade_servers($cluster);
 

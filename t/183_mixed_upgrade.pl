@@ -1,4 +1,4 @@
-# Members of release 1.0.0 and of this one replace each other as the leader, and no acknowledged write is lost.
+# Members of the previous release and of this one replace each other as the leader, and no acknowledged write is lost.
 
 use strict;
 use warnings;
@@ -6,6 +6,6 @@ use warnings;
 use Test::More;
 use UpgradeTests qw(test_mixed_releases);
 
-test_mixed_releases('1.0.0');
+test_mixed_releases();
 
 done_testing();

@@ -24,12 +24,11 @@ for my $page (glob '*.md docs/*.md docs/*/*.md test/*/README.md')
 	is(join(' ', grep { !has_target($page, $_) } PatroniCluster::slurp($page) =~ /\]\(([^):]+)\)/g), '', "links of $page");
 }
 
-# A page with the title "Moved" exists only because a released message names it.
 for my $book ([ 'docs', 'docs/reference' ], ['docs/internals'])
 {
 	my $file = "$book->[0]/README.md";
 	my %is_listed = map { ("$book->[0]/$_" => 1) } 'README.md', PatroniCluster::slurp($file) =~ /^ *- \[.*?\]\((.*?)\)/mg;
-	my @pages = grep { PatroniCluster::slurp($_) !~ /\A# Moved\n/ } map { glob "$_/*.md" } @$book;
+	my @pages = map { glob "$_/*.md" } @$book;
 
 	is(join(' ', grep { !$is_listed{$_} } @pages), '', "$file lists every page of @$book");
 }

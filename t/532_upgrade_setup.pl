@@ -1,7 +1,6 @@
-# A running cluster from the "setup" of an earlier release, with backups, rotated passwords and both proxies in use, is
+# A running cluster from the "setup" of the previous release, with backups, rotated passwords and both proxies in use, is
 # upgraded as docs/upgrade.md describes, while a client writes.  What that release stored remains usable.
-# RELEASE is 1.3.0 or later, by default 1.7.0; since 1.4.0 the repository is encrypted, and since 1.5.0 a logical consumer
-# reads all rows.  With BACK=1 the cluster is rolled back, and upgraded again.
+# The repository is encrypted, and a logical consumer reads all rows.  With BACK=1 the cluster is rolled back, and upgraded again.
 # run as root
 
 use strict;
@@ -14,15 +13,13 @@ use Proxies;
 use Test::More;
 use TwoReleases;
 
-my $release = $ENV{RELEASE} // '1.7.0';
-my $is_1_3 = $release eq '1.3.0';
-my $keeps_slots = $release ge '1.5.0';
+my $release = OLD_RELEASE;
 my $obstacle = Hosts::obstacle();
 
 plan skip_all => "the procedures of the manual need hosts with systemd: $obstacle" if $obstacle;
 plan skip_all => 'HAProxy or PgBouncer is not installed' unless Proxies::are_installed();
 plan skip_all => 'pgBackRest is not installed' unless PatroniCluster::program('pgbackrest');
-plan skip_all => "release $release was not built" unless use_old_release($release);
+plan skip_all => 'the previous release is not built' unless has_old_release();
 
 my $major = Hosts::major();
 my $page = ManualPage->new('docs/upgrade.md', $major);
@@ -82,7 +79,7 @@ sub change_release
 		$hosts->on($host, $page->fetch('Restarting the DCS', 'systemctl restart'));
 		$hosts->soon("the $name DCS server of node $host votes", qr/^0 (?:.*\| (?:leader|voter) ){3}/s, $host, 'sleep 1; patroni_ctl store');
 	}
-	slot_is_safe("with the $name release") if $keeps_slots;
+	slot_is_safe("with the $name release");
 	return settle("with the $name release");
 }
 
@@ -97,7 +94,7 @@ for my $host (@nodes)
 }
 like($hosts->on(1, 'patroni_ctl version'), qr/ \Q$release\E$/, 'the old release is installed');
 $hosts->on(1, 'patroni_ctl setup --secure --scope demo --members 10.0.0.1,10.0.0.2,10.0.0.3 --clients 10.0.0.0/24 --force'
-	  . ' --backup-repository /var/lib/pgbackrest' . ($is_1_3 ? '' : ' --encrypt'));
+	  . ' --backup-repository /var/lib/pgbackrest --encrypt');
 for my $host (2, 3)
 {
 	$hosts->copy(1, '/etc/patroni_bgw/main.*', $host, '/etc/patroni_bgw');
@@ -128,18 +125,15 @@ my $passwords = passwords(1);
 isnt($passwords, $first_passwords, 'the old release has rotated the passwords');
 settle('with the old release');
 $hosts->on($proxy, $psql{pgbouncer}, input => 'CREATE TABLE t (i int, id serial)');
-if ($keeps_slots)
-{
-	$hosts->on(leader(), "$superuser app", input => q{ALTER ROLE app REPLICATION; SELECT pg_create_logical_replication_slot('feed', 'test_decoding')});
-	$hosts->on($proxy, 'PGPASSWORD=secret pg_recvlogical -S feed --start -s 1 -F 1 -f changes'
-		  . " -d 'host=10.0.0.$proxy port=$port{haproxy} user=app dbname=app' > consumer.log 2>&1 & echo \$! > consumer.pid");
-	slot_is_safe('with the old release');
-}
+$hosts->on(leader(), "$superuser app", input => q{ALTER ROLE app REPLICATION; SELECT pg_create_logical_replication_slot('feed', 'test_decoding')});
+$hosts->on($proxy, 'PGPASSWORD=secret pg_recvlogical -S feed --start -s 1 -F 1 -f changes'
+	  . " -d 'host=10.0.0.$proxy port=$port{haproxy} user=app dbname=app' > consumer.log 2>&1 & echo \$! > consumer.pid");
+slot_is_safe('with the old release');
 $hosts->on(1, 'patroni_ctl backup now');
 
 my @backups = $hosts->on(1, 'patroni_ctl backup list') =~ /\b(\d{8}-\d{6}F\S*)/g or die "no backup is listed\n";
 
-like($hosts->on(1, 'head -q -c 8 /var/lib/pgbackrest/backup/*/backup.info'), qr/^Salted__/, 'the repository is encrypted') unless $is_1_3;
+like($hosts->on(1, 'head -q -c 8 /var/lib/pgbackrest/backup/*/backup.info'), qr/^Salted__/, 'the repository is encrypted');
 $hosts->on($proxy, "(until [ -e stop ]; do echo 'INSERT INTO t VALUES (1) RETURNING i;'; sleep 0.2; done | $psql{pgbouncer}; echo exit \$?) > written 2>&1 &");
 $hosts->soon('a client writes through PgBouncer', qr/^0 1/, $proxy, 'cat written');
 
@@ -155,9 +149,8 @@ if ($ENV{BACK})
 
 # --- what the old release stored ---
 
-like($hosts->on(1, 'patroni_ctl check'), qr/rotate-password key/, "the configured password opens PgBouncer's") if $is_1_3;
 $hosts->on(1, 'patroni_ctl rotate-password replication --force');
-$hosts->soon('after a rotation it does not, and the members still control PgBouncer', qr/^0 (?!.*rotate-password key).*problems: 0/s, 1, 'sleep 1; patroni_ctl check');
+$hosts->soon('after a rotation the members still control PgBouncer', qr/^0 (?!.*rotate-password key).*problems: 0/s, 1, 'sleep 1; patroni_ctl check');
 isnt(passwords(2), $passwords, 'a password is rotated again');
 $hosts->soon('the client ends', qr/exit/, $proxy, 'touch stop; cat written');
 is($hosts->on($proxy, 'grep -vx 1 written'), 'exit 0', 'it has seen no error');
@@ -165,11 +158,8 @@ is($hosts->on($proxy, 'grep -vx 1 written'), 'exit 0', 'it has seen no error');
 my $rows = $hosts->on($proxy, 'grep -cx 1 written');
 
 is($hosts->on($proxy, $psql{$_}, input => 'SELECT count(*), pg_is_in_recovery() FROM t'), "$rows|f", "$_ leads to a primary with all rows") for sort keys %psql;
-if ($keeps_slots)
-{
-	$hosts->soon('the consumer has received each of them', qr/^0 $rows\b/, $proxy, q{grep '^table public.t: INSERT' changes | sort -u | wc -l});
-	$hosts->on($proxy, 'kill $(cat consumer.pid)');
-}
+$hosts->soon('the consumer has received each of them', qr/^0 $rows\b/, $proxy, q{grep '^table public.t: INSERT' changes | sort -u | wc -l});
+$hosts->on($proxy, 'kill $(cat consumer.pid)');
 $hosts->on(leader(), $superuser, input => q{SELECT pg_create_restore_point('upgraded')});
 $hosts->on($proxy, $psql{haproxy}, input => 'DROP TABLE t');
 $hosts->on(1, 'patroni_ctl backup now');

@@ -1,4 +1,4 @@
-# A cluster on the DCS that STORE names goes from RELEASE (1.7.0) to this release, back and forward again, while a client writes.
+# A cluster on the DCS that STORE names goes from the previous release to this one, back and forward again, while a client writes.
 # Each member is replaced as a whole, as a pod is.  Then the first backup of the old release is restored, with the WAL of both releases.
 
 use strict;
@@ -9,17 +9,16 @@ use PatroniCluster;
 use Restores qw(backed_up_cluster);
 use StoreTests;
 use Test::More;
-use TwoReleases qw(install programs_of start_with use_old_release use_own_server);
+use TwoReleases qw(has_old_release install programs_of start_with use_own_server);
 
 my $store = $ENV{STORE} // 'ZooKeeper';
-my $old_release = $ENV{RELEASE} // '1.7.0';
 my %server = (ZooKeeper => 'java', Kubernetes => 'kube-apiserver');
 
 for my $program ('curl', 'pgbackrest', $server{$store})
 {
 	plan skip_all => "$program is not installed" unless PatroniCluster::program($program);
 }
-plan skip_all => "release $old_release is not built" unless use_old_release($old_release);
+plan skip_all => 'the previous release is not built' unless has_old_release();
 
 my $cluster = do {
 	local $ENV{PATRONI_SUPERVISOR} = programs_of('old') . '/patroni_supervisor';
@@ -83,7 +82,7 @@ my $leader = $cluster->settle;
 
 $leader->sql($_) for "SELECT pg_create_restore_point('upgraded')", 'DROP TABLE writes';
 archive_segment($leader);
-like($leader->ctl(qw(restore --force --name upgraded --backup), $first_backup), qr/^0 .*Success/s, "the backup of $old_release is restored");
+like($leader->ctl(qw(restore --force --name upgraded --backup), $first_backup), qr/^0 .*Success/s, "the backup of the old release is restored");
 $cluster->settle;
 is($cluster->lost_writes, 0, '... with every acknowledged write');
 

@@ -1,4 +1,4 @@
-# The checks that the packages run before a change from Patroni, back or to an earlier release, and the name "patroni".
+# The checks that the packages run before a change from Patroni, back or to the previous release, and the name "patroni".
 
 use strict;
 use warnings;
@@ -97,28 +97,24 @@ for my $program (qw(patroni_aws /usr/bin/patroni_barman patroni.scripts.aws /usr
 like(check('migration', dynamic => '{"postgresql": {"recovery_conf": {"restore_command": "patroni_barman %f %p"}}}'), qr/^0 .*patroni_barman: /s, 'also in the DCS');
 is(check('migration', dynamic => '{"ignore_slots": [{"name": "patroni_barman"}]}'), '0 ', 'a name is no command');
 
-# Each item: the node, its name in the message, and the exit codes for Patroni, 1.2.0, 1.3.0 and 1.4.0; "-" if it is not named.
+# Each item: the node, its name in the message, and the exit codes for Patroni and the previous release; "-" if it is not named.
 PatroniCluster::spew("$base/password", "secret\n");
 chmod 0600, "$base/password";
 for my $item (
-	[ { dynamic => '{"backup": {"repository": "/backups"}}' }, 'stop archiving', '11--' ],
-	[ { dynamic => '{"backup": {"repository": "s3://bucket/path?endpoint=localhost&region=a&key_type=auto"}}' }, 'S3 role', '-11-' ],
-	[ { dynamic => '{"backup": {"verify_interval": "1d"}}' }, 'verify backups', '-00-' ],
-	[ { dynamic => '{"disk": {"prefer_writes": true}}' }, 'fill the disk', '000-' ],
-	[ { dynamic => '{"disk": {"prefer_writes": false}}' }, 'fill the disk', '----' ],
-	[ { dynamic => '{"preferred_primary": {"member": "node1"}}' }, 'switch back', '000-' ],
-	[ { dynamic => '{"postgresql": {"pg_hba_shared": ["host all all 10.0.0.0/8 md5"]}}' }, 'pg_hba_shared', '11--' ],
-	[ { dynamic => '{"isolated_from": "/backups"}' }, 'isolation', '1111' ],
-	[ { login => "password_file: $base/password" }, 'replication.password: .* reads no password file', '1---' ],
-	[ { server => 'health_command: /bin/true' }, 'does not run this command', '000-' ])
+	[ { dynamic => '{"backup": {"repository": "/backups"}}' }, 'stop archiving', '1-' ],
+	[ { dynamic => '{"disk": {"prefer_writes": true}}' }, 'fill the disk', '0-' ],
+	[ { dynamic => '{"disk": {"prefer_writes": false}}' }, 'fill the disk', '--' ],
+	[ { dynamic => '{"preferred_primary": {"member": "node1"}}' }, 'switch back', '0-' ],
+	[ { dynamic => '{"postgresql": {"pg_hba_shared": ["host all all 10.0.0.0/8 md5"]}}' }, 'pg_hba_shared', '1-' ],
+	[ { dynamic => '{"isolated_from": "/backups"}' }, 'isolation', '1-' ],
+	[ { login => "password_file: $base/password" }, 'replication.password: .* reads no password file', '1-' ],
+	[ { server => 'health_command: /bin/true' }, 'does not run this command', '0-' ])
 {
 	my ($node, $words, $expected) = @$item;
 
-	is(join('', map { check($_, %$node) =~ /^(\d) .*$words/s ? $1 : '-' } 'rollback', map { "downgrade=1.$_.0" } 2 .. 4), $expected, "@{[ values %$node ]}");
+	is(join('', map { check($_, %$node) =~ /^(\d) .*$words/s ? $1 : '-' } 'rollback', 'downgrade=1.8.0'), $expected, "@{[ values %$node ]}");
 }
-like(check('downgrade=1.4.0', server => $callback, top => 'compat_version: 3.0.2'), qr/^1 .*instead of "master"/s, 'callbacks would get another role from 1.4.0');
-like(check('downgrade=1.4.0', top => 'compat_version: 3.0.2'), qr/^0 .*patroni_master/s, 'without callbacks, that is a warning');
-is(check('downgrade=1.4.0', server => $callback, top => 'compat_version: 4.0'), '0 ', 'the remedy works');
+like(check('downgrade=0.9'), qr/^1 .*only to version 1.8/s, 'no other release can follow this one');
 is(check('rollback', server => $callback, top => 'compat_version: 3.0.2'), '0 ', 'Patroni 3 passes the same role');
 like(check('downgrade=old'), qr/^2 .*invalid version/, 'a downgrade needs a version');
 

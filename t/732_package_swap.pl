@@ -165,12 +165,12 @@ is($turn_on, $page->fetch('Turning on the new features', 'patroni_ctl edit-confi
 $hosts->on(1, $turn_on =~ s/=2s/=10s/r . ' --force');
 $hosts->wait_for('the setting has arrived', sub { $hosts->run_on(2, "cat /var/lib/postgresql/$major/swap/patroni.dynamic.json") =~ /heartbeat_timeout/ });
 like($hosts->run_on(2, "$apt install patroni"), qr/^100 .*Patroni ignores heartbeats/s, 'a rollback is refused for what Patroni lacks');
-$hosts->on(2, q{cd /root; mkdir -p old/DEBIAN; dpkg-deb --field /usr/repository/patroni-bgw_* | sed 's/^Version.*/Version: 1.1.0+deb12/' > old/DEBIAN/control;}
+$hosts->on(2, q{cd /root; mkdir -p old/DEBIAN; dpkg-deb --field /usr/repository/patroni-bgw_* | sed 's/^Version.*/Version: 0.9+deb12/' > old/DEBIAN/control;}
 	  . ' dpkg-deb -b old patroni-bgw_old.deb');
-like($hosts->run_on(2, "$apt --allow-downgrades install /root/patroni-bgw_old.deb"), qr/^100 .*version 1.1.0 ignores heartbeats.*instead of "master"/s,
-	'and so is a downgrade, also for the recorded version of Patroni');
+like($hosts->run_on(2, "$apt --allow-downgrades install /root/patroni-bgw_old.deb"), qr/^100 .*only to version 1.8/s,
+	'and so is a downgrade below the previous release');
 sql_on(1, "SELECT pg_create_logical_replication_slot('changes', 'pgoutput')");
-like($hosts->run_on(1, "patroni_supervisor --check-downgrade=1.4.0 $file{1}"), qr/^1 .*: changes: version 1.4.0 would drop/s, 'a logical slot that would be lost is named');
+like($hosts->run_on(1, "patroni_supervisor --check-rollback $file{1}"), qr/^1 .*: changes: Patroni would drop/s, 'a logical slot that would be lost is named');
 $hosts->on(1, $page->fetch('Rolling back', 'patroni_ctl edit-config') . q{ --force --set 'slots.changes={type: logical, database: postgres, plugin: pgoutput}'});
 $hosts->wait_for('the setting is gone', sub { $hosts->run_on($_, "cat /var/lib/postgresql/$major/swap/patroni.dynamic.json") !~ /heartbeat_timeout/ }) for 1, 2;
 swap(2, 'patroni', 'python3');

@@ -1,6 +1,6 @@
 # run as root
-# The configuration and the usual command lines of each release since 1.2.0 give the same settings, files and columns with this one,
-# except as t/lib/ChangedDefaults.pm explains.  RELEASE=1.3.0 compares only that release.
+# The configuration and the usual command lines of the previous release give the same settings, files and columns with this one,
+# except as t/lib/ChangedDefaults.pm explains.
 
 use strict;
 use warnings;
@@ -13,10 +13,9 @@ use Test::More;
 use TwoReleases;
 
 my $obstacle = Hosts::obstacle();
-my @releases = $ENV{RELEASE} // qw(1.2.0 1.3.0 1.4.0 1.5.0 1.6.0 1.7.0);    # earlier ones cannot run under these units
 
 plan skip_all => "this test needs hosts with systemd: $obstacle" if $obstacle;
-plan skip_all => 'the earlier releases are not built' if grep { !use_old_release($_) } @releases;
+plan skip_all => 'the previous release is not built' unless has_old_release();
 
 my $hosts = Hosts->new;
 my $library = '/usr/lib/postgresql/' . Hosts::major() . '/lib';
@@ -82,8 +81,7 @@ sub keys_of
 # What "setup" writes for a new cluster.  A file outside /etc/patroni_bgw starts nothing.
 sub new_files
 {
-	my ($release) = @_;
-	my %options = (plain => '', secure => '--secure', $release ge '1.3.0' ? (backups => '--secure --backup-repository /var/lib/pgbackrest') : ());
+	my %options = (plain => '', secure => '--secure', backups => '--secure --backup-repository /var/lib/pgbackrest');
 
 	return map {
 		("setup $_" => [ settings_of(on("rm -f /root/new*; patroni_ctl setup $options{$_} --force --scope demo --members 10.0.0.1,10.0.0.2,10.0.0.3"
@@ -94,13 +92,12 @@ sub new_files
 # What the running cluster uses and prints.
 sub cluster_facts
 {
-	my ($release) = @_;
 	my %facts = (
 		settings => [ settings_of(on('patroni_supervisor --print /etc/patroni_bgw/main.yml')) ],
 		parameters => [ lines_of(on(qq{$psql -F ' = ' -c "SELECT name, setting FROM pg_settings WHERE source IN ('configuration file', 'command line')"})) ],
 		pg_hba => [ lines_of(on(qq{$psql -c "SELECT pg_read_file(current_setting('hba_file'))"})) ]);
 
-	for my $type ($release ge '1.3.0' ? ('haproxy 10.0.0.21', 'pgbouncer 10.0.0.21 --databases app') : ())
+	for my $type ('haproxy 10.0.0.21', 'pgbouncer 10.0.0.21 --databases app')
 	{
 		my $script = on("patroni_ctl proxy add $type");
 
@@ -115,8 +112,8 @@ sub cluster_facts
 		}
 		$facts{ $type =~ s/ .*//r } = [ lines_of(join "\n", $script =~ /<< ?'?(\w+)'?\n(.*?)^\1$/msg) ];
 	}
-	$facts{pgbackrest} = [ lines_of(on('find /var/lib -name pgbackrest.conf -exec cat {} +')) ] if $release ge '1.3.0';
-	for my $command ('list', 'list -e', 'store', 'check', $release ge '1.3.0' ? ('backup list', 'proxy list') : ())
+	$facts{pgbackrest} = [ lines_of(on('find /var/lib -name pgbackrest.conf -exec cat {} +')) ];
+	for my $command ('list', 'list -e', 'store', 'check', 'backup list', 'proxy list')
 	{
 		my ($tsv, $json) = map { ($hosts->try_on(1, "patroni_ctl $command -f $_"))[1] } qw(tsv json);
 		my $position = 0;
@@ -124,13 +121,13 @@ sub cluster_facts
 		$facts{"$command -f tsv"} = [ map { ++$position . " $_" } split /\t/, $tsv =~ s/\n.*//sr ];
 		$facts{"$command -f json"} = [ keys_of(JSON::PP::decode_json($json), '') ];
 	}
-	on("patroni_ctl proxy remove $_ 10.0.0.21") for $release ge '1.3.0' ? qw(haproxy pgbouncer) : ();
+	on("patroni_ctl proxy remove $_ 10.0.0.21") for qw(haproxy pgbouncer);
 	return %facts;
 }
 
 sub compare
 {
-	my ($release, $old, $new) = @_;
+	my ($old, $new) = @_;
 
 	for my $subject (sort keys %$old)
 	{
@@ -138,41 +135,33 @@ sub compare
 		my %after = map { $_ => 1 } @{ $new->{$subject} };
 		my @differences = ((map { "- $_" } grep { !$after{$_} } sort keys %before), (map { "+ $_" } grep { !$before{$_} } sort keys %after));
 
-		ok(scalar %before, "$release: $subject is not empty");
-		is(join("\n", grep { !ChangedDefaults::reason($release, $subject, $_) } @differences), '', "$release: $subject");
+		ok(scalar %before, "$subject is not empty");
+		is(join("\n", grep { !ChangedDefaults::reason($subject, $_) } @differences), '', $subject);
 	}
 	return;
 }
 
 put_in_image('new', glob("$hosts->{directory}/image{/usr/bin,$library}/patroni_*"));
-for my $release (@releases)
-{
-	use_old_release($release);
-	put_in_image($release, glob(programs_of('old') . '/patroni_{ctl,store,supervisor,*.so}'));
-}
-for my $release (@releases)
-{
-	my (%old, %new);
+put_in_image('old', glob(programs_of('old') . '/patroni_{ctl,store,supervisor,*.so}'));
+$hosts->boot(1);
 
-	$hosts->boot(1);
-	%new = new_files($release);
-	use_release($release);
-	%old = new_files($release);
+my %new = new_files();
 
-	on('patroni_ctl setup --force --scope demo --members 10.0.0.1 --clients 10.0.0.0/24 --secure');
-	wait_for_leader();
-	on("$psql -c \"CREATE USER app PASSWORD 'secret'\" -c 'CREATE DATABASE app OWNER app'");
-	on('patroni_ctl backup enable --force --repository /var/lib/pgbackrest && patroni_ctl backup now') if $release ge '1.3.0';
-	%old = (%old, cluster_facts($release));
+use_release('old');
 
-	on("systemctl stop $_") for split ' ', $units;
-	use_release('new');
-	on("systemctl start $units");
-	wait_for_leader();
-	compare($release, \%old, { %new, cluster_facts($release) });
-	on('rm -rf /var/lib/pgbackrest/*');
-	$hosts->discard(1);
-}
-is(join("\n", ChangedDefaults::unused()), '', 'each listed difference still exists') if !$ENV{RELEASE};
+my %old = new_files();
+
+on('patroni_ctl setup --force --scope demo --members 10.0.0.1 --clients 10.0.0.0/24 --secure');
+wait_for_leader();
+on("$psql -c \"CREATE USER app PASSWORD 'secret'\" -c 'CREATE DATABASE app OWNER app'");
+on('patroni_ctl backup enable --force --repository /var/lib/pgbackrest && patroni_ctl backup now');
+%old = (%old, cluster_facts());
+
+on("systemctl stop $_") for split ' ', $units;
+use_release('new');
+on("systemctl start $units");
+wait_for_leader();
+compare(\%old, { %new, cluster_facts() });
+is(join("\n", ChangedDefaults::unused()), '', 'each listed difference still exists');
 
 done_testing();

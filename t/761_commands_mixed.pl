@@ -1,4 +1,4 @@
-# SQL commands between members of this release and of 1.6.0, and commands for a member that cannot become ready.
+# SQL commands between members of this release and of the previous one, and commands for a member that cannot become ready.
 
 use strict;
 use warnings;
@@ -7,7 +7,7 @@ use PatroniCluster;
 use Test::More;
 use TwoReleases;
 
-plan skip_all => 'release 1.6.0 is not built' unless use_old_release('1.6.0');
+plan skip_all => 'the previous release is not built' unless has_old_release();
 
 local $ENV{PATRONI_TEST_PROFILE} = 'setup';
 my $cluster = PatroniCluster->new('mixed', commands => { timeout => 180 }, config => \&use_own_server);

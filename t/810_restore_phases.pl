@@ -1,4 +1,4 @@
-# A restore that RELEASE (1.4.0) has begun is completed after an upgrade.  A restore returns to the old data by itself if the
+# A restore that the previous release has begun is completed after an upgrade.  A restore returns to the old data by itself if the
 # cluster is resumed before it has stopped, or if the restoring member is silent, but not if that member is only slow.
 # With --delta it returns too, and the overwritten member is repaired from its own files.
 
@@ -8,12 +8,10 @@ use warnings;
 use PatroniCluster;
 use Restores qw(backed_up_cluster kept_on time_on);
 use Test::More;
-use TwoReleases qw(install programs_of start_with use_old_release use_own_server);
-
-my $old_release = $ENV{RELEASE} // '1.4.0';
+use TwoReleases qw(has_old_release install programs_of start_with use_own_server);
 
 plan skip_all => 'pgBackRest is not installed' unless PatroniCluster::program('pgbackrest');
-plan skip_all => "release $old_release is not built" unless use_old_release($old_release);
+plan skip_all => 'the previous release is not built' unless has_old_release();
 
 my $cluster = do {
 	local $ENV{PATRONI_SUPERVISOR} = programs_of('old') . '/patroni_supervisor';
@@ -48,11 +46,7 @@ $one->sql('CREATE TABLE commits AS SELECT 1');
 my @target = ('--time', time_on($one));
 $one->sql('INSERT INTO commits VALUES (2)');
 
-like($one->ctl(qw(reinit --force --delta), $cluster->{scope}, $two->{name}), qr/^1 .*upgrade it, or omit --delta/s, 'an old member would ignore --delta')
-  if $old_release lt '1.7';
-
 begin_until_recovery('old', $two, @target);
-ok(!$cluster->operation->{reports}, 'the record is that of version 1.4') if $old_release eq '1.4.0';
 $_->kill9 for $one, $two;
 unlink $cluster->{gate};
 $_->remove_traces for $one, $two;

@@ -1,5 +1,5 @@
-# Two sites go from release 1.5.0 to this one, one at a time, and back.  A site failover works at each stage.
-# While they differ, a restore works from the newer site, and is refused from the older one, whose orders have no seal.
+# Two sites go from the previous release to this one, one at a time, and back.  A site failover works at each stage,
+# and each release follows a restore of the other.
 
 use strict;
 use warnings;
@@ -11,7 +11,7 @@ use Restores qw(time_on);
 use Test::More;
 use TwoReleases;
 
-plan skip_all => 'release 1.5.0 is not built' unless use_old_release('1.5.0');
+plan skip_all => 'the previous release is not built' unless has_old_release();
 plan skip_all => 'pgBackRest is not installed' unless PatroniCluster::program('pgbackrest');
 
 my $repository;
@@ -60,18 +60,19 @@ sub fail_over
 # Insert a row, and restore to the time before it.
 sub restore
 {
-	my (@options) = @_;
 	local $ENV{PATRONI_CTL} = programs_of($node{$primary}{release}) . '/patroni_ctl';
 	my $time = time_on($node{$primary});
 
 	insert();
 	$sites->wait_until_ready($primary);
-	return $node{$primary}->ctl(qw(restore --force --time), $time, @options);
+	return $node{$primary}->ctl(qw(restore --force --time), $time);
 }
 
 $sites->wait_for('there is a backup', sub { n_backups() });
 fail_over('new');
-like(restore(), qr/^1 .*site "north", node1: .*install patroni_bgw 1.6 or later.*Nothing was changed/s, 'a restore from the old release is refused');
+like(restore(), qr/^0 .*Success: the cluster is restored\n.*Site "north" follows/s, 'the new release follows a restore of the old one');
+pop @rows;
+have_all_rows('... and both sites have the restored rows');
 unlike($node{north}->ctl('check'), qr/checksum of the roles/, 'the releases do not disagree about the passwords');
 fail_over('old');
 like(restore(), qr/^0 .*Success: the cluster is restored\n.*Site "south" follows/s, 'the old release follows a restore of the new one');
@@ -81,16 +82,5 @@ fail_over('new');
 fail_over('new');
 fail_over('old');
 fail_over('old');
-
-# The way out in "Sites with different releases" (docs/earlier-releases.md).
-$node{$standby}->stop;
-start_with($node{$standby}, 'new');
-my $offset = $node{$standby}->log_size;
-like(restore('--other-site-is-off'), qr/^0 .*Success: the cluster is restored/s, 'a restore from the old release can skip the check');
-pop @rows;
-$node{$standby}->soon_logs('... and the new release refuses its order', qr/the order in the witness DCS is refused/, $offset);
-$node{$standby}->stop;
-start_with($node{$standby}, 'old');
-have_all_rows('... which the old release then follows');
 
 done_testing();

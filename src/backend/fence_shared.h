@@ -86,7 +86,7 @@ typedef struct FenceShared
 
 	/*
 	 * 1 = a rejected write ends its session.  The worker writes it, through the
-	 * rendezvous variable FENCE_DISCONNECTS_NAME, which an earlier release lacks.
+	 * rendezvous variable FENCE_DISCONNECTS_NAME.
 	 */
 	pg_atomic_uint32 disconnects_writers;
 

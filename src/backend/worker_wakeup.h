@@ -3,8 +3,7 @@
  * worker_wakeup.h
  *      Backends wake the worker for what it would otherwise have to do all the time.
  *
- * The worker finds the struct through a rendezvous variable, which is NULL if the server has
- * loaded an earlier release.  Later releases may only append fields.
+ * The worker finds the struct through a rendezvous variable.  Later releases may only append fields.
  *-------------------------------------------------------------------------
  */
 #ifndef PATRONI_BACKEND_WORKER_WAKEUP_H
@@ -24,7 +23,7 @@ typedef struct WorkerWakeup
 	/* Set by the worker; the next writing transaction clears it and wakes the worker. */
 	_Atomic uint32_t wants_commit;
 
-	/* The worker that makes snapshots on request.  That of an earlier release does not. */
+	/* The worker that makes snapshots on request. */
 	_Atomic int32_t snapshot_pid;
 
 	/* Since when a backend waits for a snapshot (CLOCK_BOOTTIME); the worker resets it to 0. */

@@ -39,7 +39,7 @@ typedef struct WriteRecord
 	/* written by the other backends (write_record.c) */
 	_Atomic uint32_t n_database_changes;
 
-	/* only the library of 1.7.0 writes these */
+	/* unused, but the library of 1.8 has "started_pids" behind them */
 	LeaseFailures failures; /* of former writers, since any client last committed a write */
 	_Atomic uint32_t refused_login;
 	_Atomic int64_t login_at;

@@ -3,8 +3,7 @@
  * member_wait.h
  *      The field "waits_for" of a member key and of "patroni_bgw" in GET /patroni.
  *
- * It is the code for the text in "progress".  Versions up to 1.7 lack it and compare that text,
- * so the texts must not change.
+ * It is the code for the text in "progress".
  *-------------------------------------------------------------------------
  */
 #ifndef PATRONI_CLUSTER_MEMBER_WAIT_H

@@ -594,6 +594,9 @@ judge_member(Judgement *judgement, const char *name, const json_t *entry)
 					"member \"%s\" does not respond to the primary's heartbeats", name);
 	else if (!is_leader)
 		verdict_add_concerns(judgement, name);
+	if (member != NULL && member->product_version[0] != '\0' && !member_is_peer(member))
+		verdict_add(judgement, REASON_MEMBER_UNSUPPORTED, name, NULL,
+					"member \"%s\" runs the unsupported version %s", name, member->product_version);
 	if (facts->is_dcs_reachable && member != NULL && member->incomplete[0] != '\0')
 		report_incomplete(judgement, member, is_leader);
 	if (facts->is_dcs_reachable && member != NULL && member->needs_reinit)

@@ -279,12 +279,12 @@ resolve(const Turn *turn, const char *name)
 }
 
 static void
-add_problem(const Turn *turn, const char *who, const char *what, const char *hint)
+add_problem(const Turn *turn, const char *who, const char *what)
 {
 	char line[PHASE_TEXT_MAX];
 	json_t *key;
 
-	snprintf(line, sizeof(line), "%s: %s%s", who, what, hint != NULL ? hint : "");
+	snprintf(line, sizeof(line), "%s: %s", who, what);
 	key = cluster_json_text(line);
 	json_object_set_new(turn->problems, json_string_value(key), json_true());
 	json_decref(key);
@@ -296,7 +296,7 @@ add_group_problem(const Turn *turn, const Group *group, const char *what)
 	char who[32];
 
 	snprintf(who, sizeof(who), "group %d", group->number);
-	add_problem(turn, who, what, NULL);
+	add_problem(turn, who, what);
 }
 
 static bool
@@ -435,8 +435,7 @@ are_members_ready(const Turn *turn, bool *lacks_leader)
 		else if (is_leader && turn->phase->kind == PHASE_NEEDS_LEADER)
 			*lacks_leader = true;
 		else
-			add_problem(turn, name, "it does not respond",
-						json_string_length(report) == 0 ? turn->table->unseen_hint : NULL);
+			add_problem(turn, name, "it does not respond");
 	}
 	return is_ready && !*lacks_leader;
 }

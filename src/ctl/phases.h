@@ -18,8 +18,6 @@
  *  (3) Any other group in a reversible phase undoes if a group has undone, or is silent.
  *  (4) After a commit, the record of group 0 runs until every group has stored that decision.  So
  *      without that record, which is written first, the operation was not committed.
- *
- * Members of version 1.3 and later take part in an operation without groups.
  *-------------------------------------------------------------------------
  */
 #ifndef PATRONI_CTL_PHASES_H
@@ -110,7 +108,6 @@ typedef struct PhaseTable
 	const Phase *phases;	 /* the last has no name */
 	const char *undo;		 /* the phase that follows a failure in a reversible one */
 	const char *leader_key;	 /* the key of the record that names PhaseRecord.leader */
-	const char *unseen_hint; /* appended to the problem if a silent member has never reported */
 	bool includes_newcomers; /* members without a report run the steps too, but are not awaited */
 
 	/* Is the operation undone after this phase although nothing has failed?  May be NULL. */

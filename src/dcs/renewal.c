@@ -113,7 +113,7 @@ renewal_update_problem(Dcs *dcs)
 	if (version[0] != '\0' && member != NULL)
 		snprintf(problem, sizeof(problem),
 				 "etcd %.20s can cause split-brain after a stall while member \"%.127s\" runs "
-				 "Patroni or patroni_bgw 1.1.0 or older; upgrade that member, or update etcd to "
+				 "Patroni; migrate that member, or update etcd to "
 				 "3.4.42, 3.5.28, 3.6.9 or later",
 				 version, member);
 	dcs_set_problem(dcs, DCS_PROBLEM_OF_MEMBERS, problem);

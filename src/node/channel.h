@@ -49,9 +49,6 @@
 #define CHANNEL_PROTOCOL    1
 #define CHANNEL_MESSAGE_MAX (16 * 1024 * 1024)
 
-/* Added to the id of "command" and "failsafe": older workers ignore those below it. */
-#define CHANNEL_ID_BASE (UINT64_C(1) << 62)
-
 typedef struct Channel Channel;
 
 /* Supervisor: a listening, non-blocking socket at "path" (an old one is removed). */

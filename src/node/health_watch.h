@@ -35,7 +35,7 @@ typedef enum HealthSign
 /* The code beside the text HaPostgres.hang.  The worker sends it to the supervisor as a number. */
 typedef enum HangKind
 {
-	HANG_UNKNOWN = 0, /* there is no text, or it is from a worker of 1.7.0 or earlier */
+	HANG_UNKNOWN = 0, /* there is no text */
 	HANG_STALL = 1,	  /* readers are not served either */
 	HANG_READABLE = 2 /* a lack of space or a failing health command; all members may have those */
 } HangKind;

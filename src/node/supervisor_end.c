@@ -264,7 +264,7 @@ got_baton(SupervisorEnd *end, const json_t *message)
 bool
 supervisor_end_forward(SupervisorEnd *end, const HaCommand *command)
 {
-	json_int_t id = (json_int_t) (CHANNEL_ID_BASE + command->id);
+	json_int_t id = (json_int_t) command->id;
 
 	if (command->kind != HA_COMMAND_FAILSAFE)
 		return supervisor_end_send(end, json_pack("{s:s, s:I, s:s, s:o}", "type", "command", "id",
@@ -283,7 +283,7 @@ got_result(SupervisorEnd *end, const json_t *message)
 	Answer result;
 
 	answer_from_json(&result, message, "text");
-	host_command_answered(end->host, id - CHANNEL_ID_BASE, &result);
+	host_command_answered(end->host, id, &result);
 }
 
 /* What to do about the store's key of our name. */

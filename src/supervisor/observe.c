@@ -24,7 +24,8 @@ observe_self_facts(const Supervisor *supervisor)
 						host_settings(supervisor->host),
 						host_view(supervisor->host),
 						&supervisor->health,
-						host_store_is_reachable(supervisor->host) };
+						host_store_is_reachable(supervisor->host),
+						supervisor->workerless_ms };
 }
 
 /* What hangs, as the probes show it; else what the worker sees of it while it looks. */
@@ -92,6 +93,12 @@ observe_health(Supervisor *supervisor)
 	health_command_turn(&supervisor->health_command, supervisor->processes,
 						&supervisor->page->health, settings,
 						postgres != NULL && postgres->server == HA_SERVER_RUNNING);
+	/* a server that was started without the library has other findings */
+	if (!facts.takes_connections || supervisor->end.is_connected ||
+		atomic_load(&supervisor->page->attachment_pid) != postmaster_pid(supervisor->postmaster))
+		supervisor->workerless_ms = 0;
+	else if (supervisor->workerless_ms == 0)
+		supervisor->workerless_ms = facts.now_ms;
 	shared_files_turn(supervisor);
 	for (LeaseProbeKind kind = 0; kind < LEASE_PROBE_COUNT; kind++)
 		health_probe_read(supervisor->page, kind, &facts.probes[kind]);

@@ -138,6 +138,7 @@ typedef struct Supervisor
 	int64_t overview_ask_ms; /* it is not asked for another before */
 
 	HealthWatch health; /* does the server hang?  Looked at all the time, whoever drives */
+	int64_t workerless_ms; /* see SelfFacts */
 
 	Takeovers takeovers; /* changes of the leader, as seen here */
 	LeaderLog leader_log;

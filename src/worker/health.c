@@ -115,7 +115,7 @@ health_look(Worker *worker, int64_t now_ms, HaPostgres *postgres)
 	memset(postgres->hang, 0, sizeof(postgres->hang));
 	strlcpy(postgres->hang, health_watch_verdict(&worker->health), sizeof(postgres->hang));
 	self_check(&(SelfFacts){ now_ms, &worker->page->health, settings, host_view(worker->host),
-							 &worker->health, host_store_is_reachable(worker->host) },
+							 &worker->health, host_store_is_reachable(worker->host), 0 },
 			   postgres);
 	if (postgres->server != HA_SERVER_RUNNING)
 		return;

@@ -22,7 +22,7 @@ my $NOT_PRODUCT = qr{^(?:t|test|docs|bench|sql|expected)/|^scripts/(?!pgxs\.mk)|
 
 # What runs a TAP test, or is staged for it, without being named by it.
 my @HARNESS = (
-	(map { "scripts/$_.sh" } qw(tap-one tap-stages stage as-user count-tap build-for server old-releases newer-programs next-etcd test-store)),
+	(map { "scripts/$_.sh" } qw(tap-one tap-stages stage as-user count-tap build-for server previous-release newer-programs next-etcd test-store)),
 	qw(test/tools/initdb_once.sh test/sim/replay.c test/dcs/store_contract.c test/dcs/contract.h));
 
 # Environment variables that change a build or a target, and those that tests read although they select nothing.

@@ -1,4 +1,4 @@
-# Members that have a server installation of their own each, with an earlier release of ours ("old") or this one ("new") in it.
+# Members that have a server installation of their own each, with the previous release ("old") or this one ("new") in it.
 
 package TwoReleases;
 
@@ -6,23 +6,19 @@ use strict;
 use warnings;
 
 use Exporter qw(import);
-our @EXPORT = qw(use_old_release programs_of use_own_server install installed_ctl start_with);
+our @EXPORT = qw(OLD_RELEASE has_old_release programs_of use_own_server install installed_ctl start_with);
 
 use File::Copy qw(copy);
 use PatroniCluster;
 
+use constant OLD_RELEASE => '1.8.0';
+
 my ($stage) = $ENV{PATRONI_SUPERVISOR} =~ m{(.*)/bin/};
-my %directory = (new => "$stage/bin");
+my %directory = (new => "$stage/bin", old => "$stage/release-" . OLD_RELEASE);
 my %files;		# of each release: {place in an installation => file}
 
-# Choose which release is "old".  Returns false if scripts/old-releases.sh has not built it.
-sub use_old_release
-{
-	my ($version) = @_;
-
-	$directory{old} = "$stage/release-$version";
-	return -e "$directory{old}/patroni_supervisor";
-}
+# Has scripts/previous-release.sh built it?
+sub has_old_release { return -e "$directory{old}/patroni_supervisor"; }
 
 # The directory with the programs of the "old" or the "new" release.
 sub programs_of { my ($release) = @_; return $directory{$release}; }

@@ -1,4 +1,4 @@
-# The tests that run for each earlier release.  scripts/old-releases.sh builds those releases.
+# The steps of an upgrade from the previous release, which scripts/previous-release.sh builds.
 
 package UpgradeTests;
 
@@ -12,12 +12,12 @@ use PatroniCluster;
 use Test::More;
 use TwoReleases;
 
-# Three members of release $version, by default in synchronous mode, and a client that writes.  %option is for PatroniCluster.
+# Three members of that release, by default in synchronous mode, and a client that writes.  %option is for PatroniCluster.
 sub start_old_cluster
 {
-	my ($version, %option) = @_;
+	my (%option) = @_;
 
-	plan skip_all => "release $version was not built" unless use_old_release($version);
+	plan skip_all => 'the previous release is not built' unless has_old_release();
 
 	my $cluster = PatroniCluster->new('upgrade', %option, config => \&use_own_server,
 		dcs => { synchronous_mode => JSON::PP::true, synchronous_node_count => 2, %{ $option{dcs} // {} } });
@@ -35,7 +35,6 @@ sub start_old_cluster
 	$cluster->wait_until_synchronous;
 	$cluster->create_writes_table;
 	$cluster->writer;
-	$cluster->{old_version} = $version;
 	$cluster->{etcd_members} = $cluster->{store}->members if $cluster->{store};
 	$cluster->{system_identifier} = $cluster->leader->sql('SELECT system_identifier FROM pg_control_system()');
 	return $cluster;
@@ -51,20 +50,11 @@ sub check_cluster
 	return is($cluster->lost_writes, 0, "$what: the cluster is healthy and nothing is lost");
 }
 
-# A standby of release 1.2.0 or older wins the election if the candidate's worker does not respond within 100 ms.
-# That loses nothing and cannot be corrected in those releases, so it is accepted once for each cluster.
 sub switch_to
 {
 	my ($cluster, $new, $what) = @_;
-	my %offset = map { $_ => $_->log_size } $cluster->nodes;
-	my $leader = $cluster->switch_to($new, any => 1);
 
-	if ($leader != $new && $leader->{release} eq 'old' && $leader->log_text($offset{$leader}) =~ /Rule "race-for-lease"/)
-	{
-		PatroniCluster::measured("$what: $leader->{name}, of the old release, did not wait for the candidate");
-		is(++$cluster->{n_candidates_passed_over}, 1, "$what: the candidate was passed over for the first time");
-	}
-	else { is($leader, $new, $what); }
+	is($cluster->switch_to($new, any => 1), $new, $what);
 	return check_cluster($cluster, $what);
 }
 
@@ -110,10 +100,6 @@ sub upgrade_supervisors
 			switch_to($cluster, $first, 'and back');
 		}
 	}
-	# the library of 1.2.0 has the function that later versions of the extension call
-	return if $cluster->{old_version} !~ /^1\.[01]\./;
-	like(($first->try_sql('ALTER EXTENSION patroni_bgw UPDATE'))[2], qr/55000: .* needs a newer library .*HINT: +Restart/s,
-		'a server that has the old library loaded refuses to update the extension');
 	return;
 }
 
@@ -167,8 +153,7 @@ sub upgrade_servers
 # downgraded.  The environment variable RUNS sets the number of changes.
 sub test_mixed_releases
 {
-	my ($version) = @_;
-	my $cluster = start_old_cluster($version, dcs => { ttl => 6, retry_timeout => 2 });
+	my $cluster = start_old_cluster(dcs => { ttl => 6, retry_timeout => 2 });
 	my ($writer) = @{ $cluster->{writers} };
 
 	for my $run (1 .. $ENV{RUNS} || 4)

@@ -260,9 +260,9 @@ only_this_release_and_the_previous_one_take_part(void **state)
 	assert_true(takes_part("{\"product_version\":\"2.0.0\"}", &why));
 	assert_true(takes_part("{\"product_version\":\"10.1.0\"}", &why));
 	assert_false(takes_part("{\"product_version\":\"1.7.0\"}", &why));
-	assert_string_equal(why.detail, "It runs version 1.7.0.");
+	assert_string_equal(why.detail, "Member \"a\" runs version 1.7.0.");
 	assert_false(takes_part("{\"version\":\"4.0.7\"}", &why));
-	assert_non_null(strstr(why.detail, "It runs Patroni"));
+	assert_string_equal(why.detail, "Member \"a\" runs Patroni.");
 	assert_false(takes_part("{}", NULL));
 }
 

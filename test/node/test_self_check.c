@@ -48,7 +48,7 @@ set_up(void **state)
 						   .disk_low_percent = 10 };
 	postgres.server = HA_SERVER_RUNNING;
 	postgres.is_observed = true;
-	facts = (SelfFacts){ 60 * MINUTE, &health, &settings, &view, &watch, true };
+	facts = (SelfFacts){ 60 * MINUTE, &health, &settings, &view, &watch, true, 0 };
 	sender = (HaSender){ .application_name = "b", .is_streaming = true };
 	postgres.senders = &sender;
 	postgres.n_senders = 1;
@@ -404,6 +404,20 @@ lasting_trouble_quotes_the_error_without_passwords(void **state)
 	assert_false(has(CONCERN_LAST_ERROR));
 }
 
+static void
+only_a_lasting_lack_of_the_worker_is_reported(void **state)
+{
+	(void) state;
+	facts.workerless_ms = facts.now_ms;
+	(void) check_after(5000);
+	assert_false(has(CONCERN_WORKER_MISSING));
+	(void) check_after(MINUTE);
+	assert_true(has(CONCERN_WORKER_MISSING));
+	facts.workerless_ms = 0;
+	(void) check_after(100);
+	assert_false(has(CONCERN_WORKER_MISSING));
+}
+
 int
 main(void)
 {
@@ -425,6 +439,7 @@ main(void)
 		cmocka_unit_test_setup(new_worker_continues_a_failover_only_while_the_fault_lasts, set_up),
 		cmocka_unit_test_setup(idle_slot_is_reported_long_before_it_does_harm, set_up),
 		cmocka_unit_test_setup(lasting_trouble_quotes_the_error_without_passwords, set_up),
+		cmocka_unit_test_setup(only_a_lasting_lack_of_the_worker_is_reported, set_up),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -191,12 +191,10 @@ check_process(Check *check, const char *name, const json_t *record, const char *
 	/* the other site's script has another certificate */
 	if (proxy_has_two_sites(record) ? digest[0] == '\0'
 									: strcmp(digest, proxy_record_digest(record)) != 0)
-		check_found(check, CHECK_PROXY_NOT_CONFIGURED, remedy, "%s on %s %s%s",
+		check_found(check, CHECK_PROXY_NOT_CONFIGURED, remedy, "%s on %s %s",
 					proxy_record_type(record), host,
 					digest[0] == '\0' ? "does not accept TLS connections"
-									  : "does not use the configuration of the last \"proxy add\"",
-					/* that version's record does not show whether 1.3 has repeated the command */
-					digest[0] != '\0' && proxy_revision(record) == 1 ? " of version 1.4" : "");
+									  : "does not use the configuration of the last \"proxy add\"");
 	else if (!is_haproxy &&
 			 is_partly_loaded(open_console(check, name, record, own != NULL ? own->ca : NULL)))
 		check_found(

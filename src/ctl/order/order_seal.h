@@ -5,7 +5,7 @@
  *
  * The field "sealed" has the order, encrypted with each key of the issuing site.  The keys come
  * from the data (postgres/data_secret.h), so the witness DCS has none, and none depends on a
- * password.  The fields beside it are a copy without commands, for supervisors and for version 1.5.
+ * password.  The fields beside it are a copy without commands, for supervisors.
  * "reports" and "first" are not sealed; they only decide who waits for whom.
  *
  * Each site has a ledger in the key "site_orders" of its own DCS:

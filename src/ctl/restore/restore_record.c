@@ -60,8 +60,8 @@ restore_record(json_t *json)
 
 /*
  * The patch, which the caller frees, that adds what the engine needs to a record with only "phase"
- * and "plan"; NULL if it has that.  A restore that version 1.4 or earlier has begun continues with
- * it in any phase: each member runs its step of that phase again.
+ * and "plan"; NULL if it has that.  write_records() depends on it.  Each member then runs its step
+ * of that phase again.
  */
 json_t *
 restore_record_complete(json_t *json)

@@ -221,8 +221,8 @@ has_acknowledged(Rotate *rotate, const char *holder, const Awaited *awaited)
 	else if (!ok)
 	{
 		error_set(&rotate->error, "\"%s\" has not applied the passwords", holder);
-		error_detail(&rotate->error, "Its patroni_supervisor and patroni_store must be running, in "
-									 "version 1.3 or later.  A clone or a rewind must end first.");
+		error_detail(&rotate->error, "Its patroni_supervisor and patroni_store must be running.  "
+									 "A clone or a rewind must end first.");
 	}
 	else if (rotation_lists(json_object_get(ack, "roles"), awaited->role->name) !=
 			 rotation_covers(rotate->state, rotate->ctl->document, awaited->role))

@@ -95,7 +95,6 @@ const PhaseTable upgrade_table = {
 	.phases = upgrade_phases,
 	.undo = "undo",
 	.leader_key = "leader",
-	.unseen_hint = ", or runs patroni_bgw 1.2 or earlier",
 	.is_trial = is_trial,
 	.conclude = conclude,
 };

@@ -1,4 +1,4 @@
-# A running cluster of release 1.2.0, with what "patroni_ctl setup" chose in that release (heartbeats, quorum commit and
+# A running cluster of the previous release, with what "patroni_ctl setup" chose in that release (heartbeats, quorum commit and
 # the built-in etcd), is upgraded while a client writes.
 
 use strict;
@@ -11,7 +11,7 @@ use UpgradeTests qw(start_old_cluster upgrade_supervisors upgrade_servers upgrad
 
 plan skip_all => 'curl is not installed' unless PatroniCluster::program('curl');
 
-my $cluster = start_old_cluster('1.2.0', store => 'Own',
+my $cluster = start_old_cluster(store => 'Own',
 	dcs => { LONG_LEASE, synchronous_mode => 'quorum', synchronous_node_count => 1, heartbeat_timeout => '12s' });
 
 wait_until_active($cluster, 3, 12_000);
