@@ -67,7 +67,6 @@ data:
         synchronous_mode: true
         failsafe_mode: true             # the primary stays writable while the API server is down
         keep_logical_slots: true
-        disk: {prefer_writes: true}     # discard retained WAL before it fills the volume
         postgresql:
           use_pg_rewind: true
           parameters:

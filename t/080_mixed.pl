@@ -59,7 +59,7 @@ my $writer = $cluster->writer;
 is($cluster->key('leader'), $theirs->{name}, 'Patroni leads');
 $theirs->soon_true('ours uses the slot that Patroni made', "SELECT active FROM pg_replication_slots WHERE slot_name = '$ours->{name}'");
 like($ours->ctl(@$_), qr/^1 .*Member "$theirs->{name}" runs Patroni/s, "\"@$_\" is refused beside Patroni")
-  for [qw(restart --rolling --force)], [qw(rotate-password replication --force)], [ qw(backup enable --force --repository), "$cluster->{base}/repository" ];
+  for [ qw(restart --rolling --force), $cluster->{scope} ], [qw(rotate-password replication --force)], [ qw(backup enable --force --repository), "$cluster->{base}/repository" ];
 $cluster->is_shown_alike('list', '-f', 'tsv');
 $cluster->is_shown_alike('topology');
 is_checked($theirs, $ours);

@@ -50,9 +50,7 @@ $cluster->start;
 # an old etcd and a full disk are this machine's own
 $cluster->is_soon(sub { join "\n", grep { /^\S/ && !/^Members: 2|the disk of/ } split /\n/, ($cluster->patroni_ctl('check'))[1] || 'nothing' },
 	'', 'a sound cluster');
-is(with_code('prefer_writes_unset'), 'note node1', 'a cluster that archives is offered disk.prefer_writes');
-$cluster->edit_config({ disk => { prefer_writes => JSON::PP::false } });
-is(with_code('prefer_writes_unset'), '', 'unless it has chosen');
+
 
 my $tls = PatroniCluster::make_certificate("$cluster->{base}/tls");
 chmod 0600, "$tls.key";

@@ -195,7 +195,7 @@ sub full_primary
 	my $insert = 'INSERT INTO filler DEFAULT VALUES;';
 
 	$hosts->on(3, 'patroni_ctl switchover --force --candidate 10.0.0.2');
-	$hosts->on(3, 'patroni_ctl edit-config --force --set disk.prefer_writes=false --set slots.feed.type=physical');
+	$hosts->on(3, 'patroni_ctl edit-config --force --set disk.discard_unarchived_wal_and_slots=false --set slots.feed.type=physical');
 	settle();
 	sql(2, 'CREATE TABLE filler ()');
 	leave_free(400);

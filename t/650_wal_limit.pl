@@ -1,5 +1,5 @@
 # run as root
-# With disk.prefer_writes, a failing archive and a stalled consumer fill no volume, and stop no write.
+# With disk.discard_unarchived_wal_and_slots, a failing archive and a stalled consumer fill no volume, and stop no write.
 
 use strict;
 use warnings;
@@ -8,7 +8,7 @@ use PatroniCluster;
 use SmallDisks;
 use Test::More;
 
-my $cluster = SmallDisks::start('limit', disk => { prefer_writes => JSON::PP::true });
+my $cluster = SmallDisks::start('limit', disk => { discard_unarchived_wal_and_slots => JSON::PP::true });
 my $leader = $cluster->settle;
 my ($standby) = $cluster->standbys;
 my $lost = q{SELECT count(*) FROM pg_replication_slots WHERE slot_name = 'feed' AND wal_status = 'lost'};

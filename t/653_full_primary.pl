@@ -1,5 +1,5 @@
 # run as root
-# Without disk.prefer_writes, a full primary keeps its WAL, rejects writes, and recovers when the archive does.
+# Even with the retired disk.prefer_writes, which "setup" once wrote, a full primary keeps its WAL, rejects writes, and recovers when the archive does.
 
 use strict;
 use warnings;
@@ -8,7 +8,7 @@ use PatroniCluster;
 use SmallDisks;
 use Test::More;
 
-my $cluster = SmallDisks::start('kept', disk => { prefer_writes => JSON::PP::false }, health => { window => 1 });
+my $cluster = SmallDisks::start('kept', disk => { prefer_writes => JSON::PP::true }, health => { window => 1 });
 my $leader = $cluster->settle;
 my ($standby) = $cluster->standbys;
 my $first = $leader->sql('SELECT pg_walfile_name(pg_current_wal_insert_lsn())');
@@ -21,7 +21,7 @@ isnt(SmallDisks::write_wal($leader, 100), '', 'the WAL does not fit');
 $leader->wait_for_sql('SELECT true');
 like($leader->wait_for_finding('disk_full'), qr/retained for archiving/, 'the verdict names the cause');
 is($leader->findings->{verdict}, 'down', '... and is "down"');
-like($leader->findings->{wal_kept}, qr/prefer_writes/, '... and names the setting');
+like($leader->findings->{wal_kept}, qr/a failover would discard/, '... and says why');
 like(($leader->try_sql('INSERT INTO filler DEFAULT VALUES'))[2], qr/53100: cannot write: the WAL volume/, 'writes are rejected');
 is($leader->sql('DROP TABLE old; SELECT 1'), 1, 'DROP and queries are accepted');
 cmp_ok(SmallDisks::free_mb($standby), '>', 15, 'the standby is not full');

@@ -8,7 +8,7 @@ use PatroniCluster;
 use SmallDisks;
 use Test::More;
 
-my $cluster = SmallDisks::start('remedies', disk => { prefer_writes => JSON::PP::true });
+my $cluster = SmallDisks::start('remedies', disk => { discard_unarchived_wal_and_slots => JSON::PP::true });
 my $leader = $cluster->settle;
 my ($standby) = $cluster->standbys;
 my $has_feed = q{SELECT count(*) = 1 FROM pg_replication_slots WHERE slot_name = 'feed' AND NOT temporary AND restart_lsn IS NOT NULL};
@@ -68,13 +68,13 @@ is($leader->sql('SELECT count(*) FROM kept'), 1, '... which would have emptied t
 is($leader->sql($has_feed), 't', 'the slot is still valid');
 unlike($_->log_text, qr/discarding|PANIC/, "$_->{name} has neither discarded WAL nor crashed") for $cluster->nodes;
 
-$cluster->edit_config({ disk => { prefer_writes => JSON::PP::false, max_retained_wal => '25MB' } });
+$cluster->edit_config({ disk => { discard_unarchived_wal_and_slots => JSON::PP::false, max_retained_wal => '25MB' } });
 $leader->wait_for_finding('wal_kept');
 like($leader->error_of($write), qr/53100/, 'at a limit in bytes, writes are rejected');
-$cluster->edit_config({ disk => { prefer_writes => JSON::PP::true, max_retained_wal => '25MB' } });
+$cluster->edit_config({ disk => { discard_unarchived_wal_and_slots => JSON::PP::true, max_retained_wal => '25MB' } });
 $leader->wait_for_log(qr/discarding the WAL that was retained for slot "feed"/);
 accepts_writes();
-$cluster->edit_config({ slots => undef, disk => { prefer_writes => JSON::PP::false } });
+$cluster->edit_config({ slots => undef, disk => { discard_unarchived_wal_and_slots => JSON::PP::false } });
 $leader->sql('CHECKPOINT');
 $cluster->settle;
 
@@ -93,6 +93,6 @@ $cluster->settle;
 
 $leader->stop;
 $standby->wait_for_sql("SELECT count(*) = 0 FROM patroni.member WHERE name = '$leader->{name}' AND state <> 'absent'");
-is(SmallDisks::write_wal($standby, 75), '', 'an absent member does not fill the primary, even without disk.prefer_writes');
+is(SmallDisks::write_wal($standby, 75), '', 'an absent member does not fill the primary, even without disk.discard_unarchived_wal_and_slots');
 
 done_testing();

@@ -9,7 +9,7 @@ use SmallDisks;
 use Test::More;
 
 my $cluster = SmallDisks::start('alone', members => 1, archive_mode => 'always', health => { window => 1 },
-	ignore_slots => [ { name => 'feed' } ], disk => { prefer_writes => JSON::PP::true, max_retained_wal => '20MB' });
+	ignore_slots => [ { name => 'feed' } ], disk => { discard_unarchived_wal_and_slots => JSON::PP::true, max_retained_wal => '20MB' });
 my $node = $cluster->leader;
 my $write = 'INSERT INTO filler DEFAULT VALUES';
 

@@ -102,8 +102,9 @@ PatroniCluster::spew("$base/password", "secret\n");
 chmod 0600, "$base/password";
 for my $item (
 	[ { dynamic => '{"backup": {"repository": "/backups"}}' }, 'stop archiving', '1-' ],
-	[ { dynamic => '{"disk": {"prefer_writes": true}}' }, 'fill the disk', '0-' ],
-	[ { dynamic => '{"disk": {"prefer_writes": false}}' }, 'fill the disk', '--' ],
+	[ { dynamic => '{"disk": {"discard_unarchived_wal_and_slots": true}}' }, 'fill the disk', '00' ],
+	[ { dynamic => '{"disk": {"prefer_writes": true}}' }, 'would discard', '-1' ],
+	[ { dynamic => '{"disk": {"discard_unarchived_wal_and_slots": false}}' }, 'fill the disk', '--' ],
 	[ { dynamic => '{"preferred_primary": {"member": "node1"}}' }, 'switch back', '0-' ],
 	[ { dynamic => '{"postgresql": {"pg_hba_shared": ["host all all 10.0.0.0/8 md5"]}}' }, 'pg_hba_shared', '1-' ],
 	[ { dynamic => '{"isolated_from": "/backups"}' }, 'isolation', '1-' ],

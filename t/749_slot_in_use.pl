@@ -1,5 +1,5 @@
 # run as root
-# With disk.prefer_writes, a session whose slot would fill the volume is ended, but not before the limit.
+# With disk.discard_unarchived_wal_and_slots, a session whose slot would fill the volume is ended, but not before the limit.
 
 use strict;
 use warnings;
@@ -9,7 +9,7 @@ use PatroniCluster;
 use SmallDisks;
 use Test::More;
 
-my $cluster = SmallDisks::start('in_use', disk => { prefer_writes => JSON::PP::true });
+my $cluster = SmallDisks::start('in_use', disk => { discard_unarchived_wal_and_slots => JSON::PP::true });
 my $leader = $cluster->settle;
 my $session = DBI->connect("dbi:Pg:dbname=postgres;host=$cluster->{sockets};port=$leader->{port}", 'postgres', '', { PrintError => 0 });
 

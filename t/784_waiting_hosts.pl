@@ -51,7 +51,6 @@ $first->sql('INSERT INTO t VALUES (2)');
 $new->is_soon(sub { ($second->try_sql('SELECT count(*) FROM t'))[1] }, 2, 'it has the data, accepts writes and replicates them');
 
 # The hosts lose their volumes and the DCS its keys.  They may bootstrap, but have had data.
-like($first->ctl(qw(edit-config --force --set prevent_initdb=true)), qr/^0 /, 'initdb is prevented');
 $new->wait_for('the nodes have their markers', sub { 2 == (() = glob "{$first->{directory},$second->{directory}}/data-*.initialized") });
 for my $node ($second, $first)
 {

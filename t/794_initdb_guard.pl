@@ -46,24 +46,27 @@ $cluster->mount_tmpfs($volume, '200m') or plan skip_all => 'cannot mount a volum
 $node->{config}{postgresql}{data_dir} = $node->{data_directory} = "$volume/data";
 $node->write_config;
 $cluster->start;
+$cluster->is_soon(sub { has_marker('data') }, 1, 'the node has noted that it has data');
+lose_data();
+lose_keys();
+refuses_until_told('by default, emptying the DCS and the data directory creates no new cluster');
+
+set_guard(0);
 $cluster->is_soon(sub { has_marker('volume') }, 1, 'the node has noted its volume');
 
 lose_data();
 lose_keys();
 $node->start;
-is_created('by default, emptying the DCS and the data directory creates a new cluster');
+is_created('without prevent_initdb, it does');
+set_guard(0);
+$cluster->is_soon(sub { has_marker('volume') }, 1, 'the node has noted its volume again');
 
 $node->stop;
 system 'umount', pop @{ $cluster->{mounts} };
 lose_keys();
 refuses_until_told('a missing volume does not');
 
-set_guard($_) for 1, 0, 1;
-lose_data();
-lose_keys();
-refuses_until_told('with prevent_initdb, an empty directory does not either');
-
-set_guard(1);
+set_guard($_) for 0, 1;
 lose_data();
 $cluster->patroni_ctl({ input => "$cluster->{scope}\nYes I am aware\n" }, 'remove', $cluster->{scope});
 $node->start;

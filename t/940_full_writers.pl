@@ -76,7 +76,7 @@ END
 $node->wait_for_sql(q{SELECT active FROM pg_replication_slots WHERE slot_name = 'sub'});
 
 # At this limit the volume counts as full, and stays so when a checkpoint frees a segment.
-$cluster->edit_config({ disk => { prefer_writes => JSON::PP::false, max_retained_wal => '1MB' } });
+$cluster->edit_config({ disk => { discard_unarchived_wal_and_slots => JSON::PP::false, max_retained_wal => '1MB' } });
 SmallDisks::stop_archive($cluster);
 SmallDisks::write_wal($node, 24);
 $node->wait_for_finding('disk_full');

@@ -79,14 +79,14 @@ $leader->sql($_) for 'ALTER SYSTEM RESET autovacuum_naptime', 'SELECT pg_reload_
 truncate_table();
 
 # The other standby counts as low on space, which takes more than the default percentage on so small a volume.
-$cluster->edit_config({ disk => { protect_standbys => JSON::PP::true, low_percent => 40 } });
+$cluster->edit_config({ disk => { low_percent => 40 } });
 occupy($fuller, 10);
 like(grow(), qr/53100: cannot write: a volume of a standby is nearly full/, 'a fuller standby: writes are rejected');
 all_have_every_row('a fuller standby');
 is($cluster->leader, $leader, 'there was no failover');
 
 unlink other_file($_) for $leader, $other;
-$cluster->edit_config({ disk => { protect_standbys => JSON::PP::true } });
+$cluster->edit_config({ disk => {} });
 $cluster->soon('with ample space on another standby, writes are accepted', sub { $leader->error_of('INSERT INTO filler DEFAULT VALUES') eq '' });
 occupy($fuller, SmallDisks::free_mb($fuller) - 3) if SmallDisks::free_mb($fuller) > 3;
 $cluster->soon('the small standby is reported', sub { (finding('disk_nearly_full') . finding('disk_full')) =~ /$fuller->{name}/ });

@@ -102,3 +102,12 @@ dynamic_patch(const char *config_json, const char *patch_json, Error *error)
 	json_decref(patch);
 	return text;
 }
+
+/* The setting prevent_initdb of a dynamic configuration, which may be NULL. */
+bool
+dynamic_prevents_initdb(const json_t *config)
+{
+	bool is_on;
+
+	return !value_to_bool(json_object_get(config, "prevent_initdb"), &is_on) || is_on;
+}

@@ -21,6 +21,14 @@ is_usual(const char *usual, const json_t *value)
 		   (value_to_text(value, text, sizeof(text)) && choice_index(usual, text) >= 0);
 }
 
+static bool
+is_off(const json_t *value)
+{
+	bool is_on = false;
+
+	return !json_is_null(value) && (!value_to_bool(value, &is_on) || !is_on);
+}
+
 /* Is each of them one of ours, or told to be quiet, as one that does not exist is? */
 static bool
 are_loggers_obeyed(const json_t *loggers)
@@ -46,8 +54,9 @@ idle_warn(const Setting *row, const json_t *value, const char *path, const Repor
 {
 	const char *instead = row->idle->instead;
 
-	if (is_usual(row->idle->usual, value) ||
-		(strcmp(row->name, "loggers") == 0 && are_loggers_obeyed(value)))
+	if (row->idle->is_always_on ? !is_off(value) : is_usual(row->idle->usual, value))
+		return;
+	if (strcmp(row->name, "loggers") == 0 && are_loggers_obeyed(value))
 		return;
 	report(reporter, false, path, true, "\"%s\" has no effect in this version%s%s", row->name,
 		   instead != NULL ? ": " : "", instead != NULL ? instead : "");

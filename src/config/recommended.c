@@ -74,23 +74,10 @@ static const Feature consistent_failover = {
 	.needs_standby = true,
 };
 
-static const Feature initdb_guard = {
-	.is_off = "a node that has lost its data can create an empty cluster",
-	.gives = "If the DCS has lost its keys too, the node waits instead of running initdb.",
-	.costs = "To recreate the cluster, run \"patroni_ctl remove\" or delete a marker file on one node.",
-};
-
 static const Feature archive_window = {
 	.is_off = "WAL is archived one segment at a time",
 	.gives = "A backlog is sent in parallel, which is several times as fast if the repository is distant.",
 	.costs = "pg_stat_archiver counts each window once. If all hosts are lost during a window, \"restore --latest\" can need --accept-data-loss.",
-};
-
-static const Feature standby_protection = {
-	.is_off = "the primary accepts writes that its standbys cannot store",
-	.gives = "When the data outgrows the volumes, the standbys and their DCS servers keep running.",
-	.costs = "Writes are rejected while a standby is nearly full, a second member is low on space, and no standby has ample space.",
-	.needs_standby = true,
 };
 
 const Recommended recommended_settings[] = {
@@ -104,7 +91,6 @@ const Recommended recommended_settings[] = {
 	{ "", "switchover_warmup_timeout", "10", .is_tunable = true, .feature = &warm_up },
 	{ "", "keep_logical_slots", "true", .omitted_from = FILE_FOR_SAMPLE, .feature = &kept_slots,
 	  .comment = "copy them to the standbys, without declaring them" },
-	{ "", "prevent_initdb", "true", .omitted_from = FILE_FOR_SAMPLE, .feature = &initdb_guard },
 
 	/* "check" reports its absence as a problem. */
 	{ "postgresql", "use_pg_rewind", .value = "true" },
@@ -115,12 +101,7 @@ const Recommended recommended_settings[] = {
 	/* "setup" writes it with the rest of that section. */
 	{ "backup", "archive_window", RECOMMENDED_ARCHIVE_WINDOW, .is_tunable = true, .feature = &archive_window },
 
-	{ "disk", "protect_standbys", "true", .omitted_from = ONLY_NEW, .feature = &standby_protection,
-	  .comment = "reject writes before the standbys are full" },
-
 	/* These discard data, so the owner of an existing server must choose each of them. */
-	{ "disk", "prefer_writes", "true", .omitted_from = ONLY_NEW,
-	  .comment = "discard retained WAL before it fills the volume" },
 	{ "postgresql", "remove_data_directory_on_rewind_failure", "true", .omitted_from = FILE_FOR_ATTACHED,
 	  .comment = "and clone the member again" },
 	{ "postgresql", "remove_data_directory_on_diverged_timelines", "true", .omitted_from = FILE_FOR_ATTACHED },
@@ -168,7 +149,6 @@ void
 recommended_write(FILE *out, FileUse use, bool is_synchronous)
 {
 	write_rows(out, "", "  dcs:\n", 4, use, is_synchronous);
-	write_rows(out, "disk", "    disk:\n", 6, use, is_synchronous);
 	write_rows(out, "postgresql", "    postgresql:\n", 6, use, is_synchronous);
 	fputs("      parameters:\n", out);
 	write_rows(out, RECOMMENDED_PARAMETERS, "", 8, use, is_synchronous);

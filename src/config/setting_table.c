@@ -50,7 +50,8 @@
 #define ENV					 .variable = VARIABLE_OWN_SECTION
 #define ENV_ANY_DCS			 .variable = VARIABLE_ANY_DCS
 #define NEEDS(what)			 .change = CHANGE_##what
-#define IDLE(usual, instead) .idle = (&(const SettingIdle){ usual, instead })
+#define IDLE(usual, instead) .idle = (&(const SettingIdle){ usual, instead, false })
+#define ALWAYS_ON(instead)	 IS(BOOL), .idle = (&(const SettingIdle){ NULL, instead, true })
 
 /* Descriptions are compiled only into the program that writes the manual. */
 #ifndef DOC
@@ -145,13 +146,14 @@ const Setting setting_table[] = {
 	{ "dcs.health", "accept", IS(LIST_OR_TEXT),
 	  DOC("The codes of [intended findings](../monitoring.md#accepting-a-finding), which then count only as notes.", .type = "list, or text with commas") },
 	{ "dcs.disk", "wal_limit", INTEGER(-1, 90), DEFAULT("-1"), FILLS(disk_wal_limit_percent),
-	  DOC("The percentage of the [room for WAL](disk-space.md#the-limit-of-retained-wal) that a primary may retain. On a standby it limits only the WAL for its own slots and archive, and only with `disk.prefer_writes`. With -1, WAL is retained until the volume is about to fill. With 0, none is discarded for lack of space.") },
+	  DOC("The percentage of the [room for WAL](disk-space.md#the-limit-of-retained-wal) that a primary may retain. On a standby it limits only the WAL for its own slots and archive, and only with `disk.discard_unarchived_wal_and_slots`. With -1, WAL is retained until the volume is about to fill. With 0, none is discarded for lack of space.") },
 	{ "dcs.disk", "max_retained_wal", SIZE(0, 9e18), DEFAULT("0"), FILLS(disk_max_retained_bytes),
 	  DOC("A [limit](disk-space.md#the-limit-of-retained-wal) of retained WAL in bytes, for quotas and thin volumes. 0 means none.") },
-	{ "dcs.disk", "prefer_writes", IS(BOOL), FILLS(disk_prefers_writes),
-	  DOC("Discard WAL that is not archived, and invalidate your own slots, if they exceed a limit or are about to fill the volume. If off, the primary rejects writes instead. `setup` turns it on.") },
-	{ "dcs.disk", "protect_standbys", IS(BOOL), FILLS(disk_protects_standbys),
-	  DOC("Reject writes while a standby is [nearly full](disk-space.md#full-standbys), a second member is low on space, and no standby has ample space. `setup` turns it on.") },
+	{ "dcs.disk", "prefer_writes", IS(BOOL), IDLE(NULL, "WAL is kept unless \"discard_unarchived_wal_and_slots\" is on") },
+	{ "dcs.disk", "discard_unarchived_wal_and_slots", IS(BOOL), FILLS(disk_prefers_writes),
+	  DOC("Discard WAL that is not archived, and invalidate your own slots, if they exceed a limit or are about to fill the volume. If off, the primary rejects writes instead.") },
+	{ "dcs.disk", "protect_standbys", IS(BOOL), DEFAULT("on"), FILLS(disk_protects_standbys),
+	  DOC("Reject writes while a standby is [nearly full](disk-space.md#full-standbys), a second member is low on space, and no standby has ample space.") },
 	{ "dcs.disk", "reserve", IS(BOOL), DEFAULT("on"), FILLS(disk_has_reserve),
 	  DOC("Reject writes before a volume is completely full, so that PostgreSQL can still archive and remove WAL.") },
 	{ "dcs.disk", "low_percent", INTEGER(0, 99), DEFAULT("10"), FILLS(disk_low_percent),
@@ -162,7 +164,7 @@ const Setting setting_table[] = {
 	  DOC("The time of day, in UTC, at which that may happen.", .type = "`HH:MM-HH:MM`", .initial = "any time") },
 	{ "dcs.preferred_primary", "stable_for", TIME(1, 31622400), DEFAULT("600"), FILLS(preferred_stable_ms),
 	  DOC("How long that member must have been a healthy standby before.") },
-	{ "dcs", "prevent_initdb", IS(BOOL), FILLS(prevent_initdb),
+	{ "dcs", "prevent_initdb", IS(BOOL), DEFAULT("on"), FILLS(prevent_initdb),
 	  DOC("With an external DCS, a node that has had data runs `initdb` only after `patroni_ctl remove`, as with the built-in DCS. See [Missing volumes](../dcs.md#missing-volumes).") },
 	{ "dcs", "max_timelines_history", INTEGER(0, NO_LIMIT), DEFAULT("0"), HA(max_timelines_history),
 	  DOC("Number of timelines kept in the history. 0 keeps as many as [fit](limits.md).") },

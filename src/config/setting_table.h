@@ -39,6 +39,7 @@ typedef struct SettingIdle
 {
 	const char *usual;	 /* "a|b": values that need no warning, or NULL */
 	const char *instead; /* what happens instead, or NULL */
+	bool is_always_on;	 /* a retired switch, for which only "off" needs a warning */
 } SettingIdle;
 
 /* Markdown for the manual.  "type" and "initial" override what follows from the row. */

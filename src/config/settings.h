@@ -377,6 +377,7 @@ extern char *local_config_to_json(const LocalConfig *config);	/* malloc'ed; hold
  * retry_timeout 3, failsafe_mode off, and with Citus synchronous_mode quorum, where unset): the
  * first "config" key.  malloc'ed. */
 extern char *settings_initial_dynamic(const LocalConfig *local);
+extern bool dynamic_prevents_initdb(const json_t *config);
 
 /* Merge a patch as PATCH /config does: null removes, objects recurse.
  * malloc'ed; NULL and *error when either text is no JSON object. */

@@ -326,7 +326,7 @@ command_remove(Ctl *ctl)
 	else
 	{
 		bool needs_record = cluster->groups[0].view.sync.exists ||
-							json_object_get(cluster->groups[0].config, "prevent_initdb") != NULL;
+							dynamic_prevents_initdb(cluster->groups[0].config);
 
 		members_print(ctl, cluster, format != NULL ? format : "pretty", false);
 		if (confirm_removal(cluster, keeps_config) && cluster_remove_keys(cluster, keeps_config) &&

@@ -11,8 +11,8 @@
  *  (1) Nothing is ended or discarded before the volume is about to fill, unless the operator has
  *      set a limit.  No statement is canceled before it is full.
  *  (2) Nothing is discarded, and there is no failover, while an earlier remedy would help.
- *  (3) Unarchived WAL and the users' slots are discarded only with disk.prefer_writes, and for lack
- *      of space only if they are its cause.
+ *  (3) Unarchived WAL and the users' slots are discarded only if the operator has chosen that, and
+ *      for lack of space only if they are its cause.
  *  (4) Nothing is discarded that is too small to make a difference.
  *  (5) On equal volumes a standby, which cannot reject its WAL, acts before the primary does.
  *-------------------------------------------------------------------------

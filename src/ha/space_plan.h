@@ -50,7 +50,7 @@ typedef struct SpaceSettings
 	int64_t quota_bytes;   /* disk.max_retained_wal; 0 = none */
 	int limit_percent;	   /* disk.wal_limit; -1 = not set, 0 = discard nothing */
 	bool has_reserve;	   /* disk.reserve */
-	bool prefers_writes;   /* disk.prefer_writes */
+	bool prefers_writes;   /* disk.discard_unarchived_wal_and_slots */
 	bool is_standby;
 } SpaceSettings;
 

@@ -4,9 +4,9 @@
  *      Keeps a node that has had data from creating an empty cluster.
  *
  * The key "initialize" does that only while the DCS has its data, which is often on the same volume
- * as PostgreSQL's.  With the built-in DCS or prevent_initdb, a marker forbids initdb.  Otherwise,
- * emptying the DCS and the data directory is how users of Patroni ask for a new cluster, so initdb
- * is refused only if the data directory's volume is missing.
+ * as PostgreSQL's.  So a marker forbids initdb.  Emptying the DCS and the data directory is how users
+ * of Patroni ask for a new cluster.  They can turn off prevent_initdb with an external DCS, and
+ * initdb is then refused only if the data directory's volume is missing.
  *-------------------------------------------------------------------------
  */
 #include "supervisor/initdb_guard.h"
@@ -32,10 +32,8 @@ update_strictness(InitdbGuard *guard, const Settings *settings, const ClusterVie
 {
 	json_auto_t *config = json_loads(view->config_json, 0, NULL);
 	bool was_strict = guard->is_strict;
-	bool is_on;
 
-	guard->is_strict = has_built_in_dcs(settings) ||
-					   (value_to_bool(json_object_get(config, "prevent_initdb"), &is_on) && is_on);
+	guard->is_strict = has_built_in_dcs(settings) || dynamic_prevents_initdb(config);
 	guard->config_version = view->config_version;
 	guard->is_noted &= guard->is_strict == was_strict;
 }

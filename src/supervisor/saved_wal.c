@@ -11,8 +11,8 @@
  *      which the next attempt removes.
  *  (2) Saving the same WAL again adds no copy, so retries displace no older one.
  *  (3) A copy takes at most half of the free space: the repair needs room, too.
- *  (4) Only the newest SAVED_WAL_COPIES are kept.  A directory that an operator
- *      has renamed is never removed.
+ *  (4) A copy is removed only if it is marked as having no commits, and SAVED_WAL_COPIES
+ *      newer ones are marked too.  A directory that an operator has renamed is never removed.
  *
  *-------------------------------------------------------------------------
  */
@@ -30,9 +30,11 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/file.h"
 #include "postgres/data_files.h"
 
 #define PARTIAL	   "partial"
+#define NO_COMMITS "no_commits" /* an empty file in a copy */
 #define CHUNK_SIZE 65536
 
 static int
@@ -217,13 +219,13 @@ name_copy(SavedWal *saved, const char *base, const char *partial, Error *error)
 	}
 }
 
-/* Make the partial copy one of those that are kept: invariants 1, 2 and 4. */
+/* Make the partial copy one of those that are kept: invariants 1 and 2. */
 static bool
 keep_copy(SavedWal *saved, const char *base, const char *partial, Error *error)
 {
 	struct dirent **older = NULL;
 	int n_older = scandir(base, &older, is_copy, alphasort);
-	char path[PATH_MAX];
+	char mark[PATH_MAX];
 	bool is_known = false;
 	bool ok;
 
@@ -231,13 +233,11 @@ keep_copy(SavedWal *saved, const char *base, const char *partial, Error *error)
 		is_known = path_join(saved->path, sizeof(saved->path), base, older[i]->d_name) &&
 				   contains(saved->path, partial);
 	ok = is_known || name_copy(saved, base, partial, error);
+	/* the same files can have commits behind an earlier fork point */
+	if (is_known && path_join(mark, sizeof(mark), saved->path, NO_COMMITS))
+		(void) unlink(mark);
 	for (int i = 0; i < n_older; i++)
-	{
-		if (ok && !is_known && i <= n_older - SAVED_WAL_COPIES &&
-			path_join(path, sizeof(path), base, older[i]->d_name))
-			remove_copy(path);
 		free(older[i]);
-	}
 	free(older);
 	return ok;
 }
@@ -280,4 +280,31 @@ saved_wal_write(SavedWal *saved, Error *error)
 	ok = ok && keep_copy(saved, base, partial, error);
 	remove_copy(partial);
 	return ok;
+}
+
+/*
+ * After saved_wal_write(): record that the copy has no commits, and remove the older copies of
+ * that kind (invariant 4).  After a failure, more copies remain.  Blocks.
+ */
+void
+saved_wal_mark_expendable(const SavedWal *saved)
+{
+	struct dirent **copies = NULL;
+	char base[PATH_MAX];
+	char path[PATH_MAX];
+	int n_marked = 0;
+
+	if (path_join(path, sizeof(path), saved->path, NO_COMMITS))
+		(void) mknod(path, S_IFREG | 0600, 0);
+	memcpy(base, saved->path, sizeof(base));
+	*strrchr(base, '/') = '\0';
+	for (int i = scandir(base, &copies, is_copy, alphasort) - 1; i >= 0; i--)
+	{
+		if (path_join(path, sizeof(path), base, copies[i]->d_name) &&
+			directory_has(path, NO_COMMITS) && ++n_marked > SAVED_WAL_COPIES &&
+			strcmp(path, saved->path) != 0)
+			remove_copy(path);
+		free(copies[i]);
+	}
+	free(copies);
 }

@@ -12,7 +12,7 @@
 #include "postgres/wal_fork.h"
 
 #define SAVED_WAL_SUFFIX	KEPT_WAL_SUFFIX
-#define SAVED_WAL_COPIES	3
+#define SAVED_WAL_COPIES	3					/* of those without commits */
 #define SAVED_WAL_MAX_BYTES (UINT64_C(1) << 30) /* of each copy */
 
 typedef struct SavedWal
@@ -29,5 +29,6 @@ typedef struct SavedWal
 } SavedWal;
 
 extern bool saved_wal_write(SavedWal *saved, Error *error) MUST_CHECK;
+extern void saved_wal_mark_expendable(const SavedWal *saved);
 
 #endif /* PATRONI_SUPERVISOR_SAVED_WAL_H */

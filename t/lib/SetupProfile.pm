@@ -78,7 +78,6 @@ sub apply
 
 	$dcs->{synchronous_mode} //= 'quorum';
 	$dcs->{postgresql}{parameters}{'patroni.consistent_failover'} //= 'on';
-	$dcs->{disk} //= { prefer_writes => JSON::PP::true, protect_standbys => JSON::PP::true };
 	# a test with a long ttl must not lose the lease to a stall either
 	$dcs->{retry_timeout} = 3 if $dcs->{ttl} >= 10 && !$cluster->{option}{dcs}{retry_timeout};
 	$dcs->{heartbeat_timeout} //= max(2000, 400 * $dcs->{ttl});

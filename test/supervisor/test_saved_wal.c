@@ -157,10 +157,32 @@ size_and_number_are_bounded(void **state)
 	{
 		put_segment("000000010000000000000002", 2 * SEGMENT, (unsigned char) (2 + i));
 		assert_true(save(SAVED_WAL_MAX_BYTES, NULL));
+		saved_wal_mark_expendable(&saved);
 		assert_int_equal(access(saved.path, F_OK), 0);
 	}
 	assert_int_equal(count("*.keep"), 1);
 	assert_int_equal(count("*"), SAVED_WAL_COPIES + 1);
+}
+
+static void
+copies_with_commits_are_never_removed(void **state)
+{
+	const int n_each = SAVED_WAL_COPIES + 2;
+
+	(void) state;
+	for (int i = 0; i < 2 * n_each; i++)
+	{
+		put_segment("000000010000000000000002", 2 * SEGMENT, (unsigned char) (2 + i));
+		assert_true(save(SAVED_WAL_MAX_BYTES, NULL));
+		if (i >= n_each)
+			saved_wal_mark_expendable(&saved);
+	}
+	assert_int_equal(count("*"), n_each + SAVED_WAL_COPIES);
+	assert_int_equal(count("*/no_commits"), SAVED_WAL_COPIES);
+
+	/* the last one is saved again, and now has commits */
+	assert_true(save(SAVED_WAL_MAX_BYTES, NULL));
+	assert_int_equal(count("*/no_commits"), SAVED_WAL_COPIES - 1);
 }
 
 static bool
@@ -261,6 +283,7 @@ main(void)
 		cmocka_unit_test_setup_teardown(wal_from_the_fork_is_saved_once, begin, end),
 		cmocka_unit_test_setup_teardown(wal_that_ends_before_the_fork_is_not_diverged, begin, end),
 		cmocka_unit_test_setup_teardown(size_and_number_are_bounded, begin, end),
+		cmocka_unit_test_setup_teardown(copies_with_commits_are_never_removed, begin, end),
 		cmocka_unit_test_setup_teardown(an_interrupted_copy_is_replaced, begin, end),
 		cmocka_unit_test_setup_teardown(a_failed_write_leaves_nothing, begin, end),
 		cmocka_unit_test_setup_teardown(a_rewind_leaves_no_way_beyond_a_fork, begin, end),

@@ -217,9 +217,6 @@ would_help(const Check *check, const Recommended *row)
 	/* Pods that all crash return at new addresses, and heartbeats then need a manual failover. */
 	if (strcmp(row->name, "heartbeat_timeout") == 0)
 		return !has_pods;
-	/* The built-in DCS always has this guard, and its marker file does not outlive a pod. */
-	if (strcmp(row->name, "prevent_initdb") == 0)
-		return !has_pods && json_object_get(check->ctl->document, "raft") == NULL;
 	/* A server that has not been restarted since an upgrade may not know it. */
 	if (strcmp(row->name, "patroni.consistent_failover") == 0)
 		return json_object_get(check->parameters, row->name) != NULL;

@@ -543,25 +543,6 @@ find_remarks(Check *check, PGconn *conn)
 	}
 }
 
-/* WAL that is not archived yet, and that of the users' slots, can fill the primary's volume. */
-static void
-offer_prefer_writes(Check *check, PGconn *conn)
-{
-	const json_t *config = check->group->config;
-	const json_t *choice = json_object_get(json_object_get(config, "disk"), "prefer_writes");
-	PGresult *archives;
-
-	if (check->member != check->group->leader_member || (choice != NULL && !json_is_null(choice)))
-		return;
-	archives = PQexec(conn, "SELECT WHERE NOT " NO_ARCHIVING);
-	if (PQntuples(archives) > 0 || json_object_size(json_object_get(config, "slots")) > 0)
-		check_remark(
-			check, CHECK_PREFER_WRITES_UNSET, NULL,
-			"disk.prefer_writes is not set: the primary rejects writes if unarchived WAL or WAL "
-			"for slots fills its volume");
-	PQclear(archives);
-}
-
 static void
 ignore_notice(void *context, const char *message)
 {
@@ -643,7 +624,6 @@ check_server(Check *check)
 	if (check_is_own_member(check, check->member) && can_replicate)
 		check_loaded_password(check, conn);
 	find_remarks(check, conn);
-	offer_prefer_writes(check, conn);
 	if (check->member == check->group->leader_member)
 		check_proxy_admission(check, conn);
 	check_features_of_server(check, conn);

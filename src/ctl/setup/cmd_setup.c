@@ -1070,10 +1070,6 @@ print_choices(const Setup *setup)
 	printf("    DCS:      %s\n", setup->store.data_dir);
 	printf("    Backups:  %s\n", setup->backup != NULL ? setup->answers.repository
 													   : "none; see patroni_ctl backup enable");
-	if (!setup->ctl->flags[OPTION_EXISTING])
-		puts("    Full disk: writes continue; WAL for a failing archive or a stalled slot is\n"
-			 "              discarded first. To keep it: edit-config --set "
-			 "disk.prefer_writes=false");
 	print_ports(setup);
 	json_array_foreach(setup->answers.nodes, i, value)
 	{

@@ -94,7 +94,8 @@ put_word(FILE *out, const char *word)
 	fputs(quote, out);
 }
 
-static void
+/* Log what the saved range contains.  Returns false if it certainly has no commit. */
+static bool
 report_range(TaskWork *work, const char *path, ForkRange range, bool is_fork_unknown)
 {
 	Transactions found;
@@ -124,7 +125,7 @@ report_range(TaskWork *work, const char *path, ForkRange range, bool is_fork_unk
 					is_fork_unknown ? "may have the earlier ones" : "does not have");
 	}
 	if ((out = open_memstream(&command, &length)) == NULL)
-		return;
+		return level == 2;
 	put_word(out, work->words[0]);
 	fputs(" --path=", out);
 	put_word(out, path);
@@ -133,6 +134,7 @@ report_range(TaskWork *work, const char *path, ForkRange range, bool is_fork_unk
 					"--start=%X/%X --end=%X/%X --rmgr=Transaction",
 					level, command, range.timeline, LSN_ARGS(range.start), LSN_ARGS(range.end));
 	free(command);
+	return level == 2;
 }
 
 /* One attempt to save the diverged WAL. */
@@ -278,6 +280,7 @@ write_ranges(const Saving *saving, Error *error)
 					   .n_ranges = saving->n_ranges,
 					   .max_bytes = SAVED_WAL_MAX_BYTES,
 					   .may_go_on = may_go_on };
+	bool may_have_commits = false;
 	bool ok;
 
 	if (saved.ranges == NULL)
@@ -286,7 +289,10 @@ write_ranges(const Saving *saving, Error *error)
 	task_report("Psaving diverged WAL");
 	ok = saved_wal_write(&saved, error) || error_wrap(error, "could not save the diverged WAL");
 	for (int i = 0; ok && i < saved.n_ranges; i++)
-		report_range(saving->work, saved.path, saved.ranges[i], saving->is_fork_unknown);
+		may_have_commits |=
+			report_range(saving->work, saved.path, saved.ranges[i], saving->is_fork_unknown);
+	if (ok && !may_have_commits)
+		saved_wal_mark_expendable(&saved);
 	if (ok && saved.incomplete.message[0] != '\0')
 		ok = error_set(error, "diverged WAL after %X/%X was not saved: %s",
 					   LSN_ARGS(saved.ranges[saved.n_ranges - 1].end), saved.incomplete.message);
