@@ -8,7 +8,7 @@
 #                       (apt.conf(5), Pre-Install-Pkgs)
 #   stop                record and stop Patroni's units
 #   resume [UNIT...]    restart the recorded units, and these, with the program that is installed now
-#   upgrade             replace all running supervisors; their servers keep running
+#   upgrade             check and replace all running supervisors; their servers keep running
 #   remember VERSION    record the version of Patroni that was replaced, unless one is recorded
 #   in-use MAJOR        warn if a server of that version has loaded the library
 #
@@ -227,7 +227,12 @@ upgrade() {
 
 	systemctl daemon-reload
 	for unit in $(supervisor_units); do
-		if is_running "$unit" && may_restart "$unit"; then replace_supervisor "$unit"; fi
+		if ! is_running "$unit" || ! may_restart "$unit"; then continue; fi
+		if check_unit "$unit" --check-upgrade; then
+			replace_supervisor "$unit"
+		else
+			echo "$unit still runs the old program: correct the errors above, and see docs/upgrade.md" >&2
+		fi
 	done
 }
 

@@ -64,17 +64,11 @@ data:
     #tls1 ctl: {cacert: /etc/tls/ca.crt, certfile: /etc/tls/tls.crt, keyfile: /etc/tls/tls.key, insecure: true}
     bootstrap:
       dcs:
-        synchronous_mode: true
         failsafe_mode: true             # the primary stays writable while the API server is down
         keep_logical_slots: true
         postgresql:
-          use_pg_rewind: true
           parameters:
-            wal_level: logical
             shared_buffers: 512MB
-            tcp_keepalives_idle: 10     # end the sessions of clients whose node is lost
-            tcp_keepalives_interval: 5
-            tcp_keepalives_count: 4
       initdb: [encoding: UTF8, data-checksums]
     postgresql:
       listen: 0.0.0.0:5432

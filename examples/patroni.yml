@@ -37,16 +37,13 @@ bootstrap:                            # used once, by the node that creates the 
     loop_wait: 5                      # longest pause between two looks at the cluster
     retry_timeout: 3                  # seconds during which an operation of the store is tried again
     maximum_lag_on_failover: 1048576  # bytes a standby may be behind and still be promoted
-    synchronous_mode: off             # off, on or quorum
-    failsafe_mode: off                # on: a primary that reaches all members outlives the store
+    synchronous_mode: quorum          # quorum, on or off; with off, a failover can lose commits
+    heartbeat_timeout: 2s             # a primary that is silent for so long is replaced
     postgresql:
       use_pg_rewind: true             # rewind a former primary rather than copy it anew
       use_slots: true                 # a replication slot for each member
       parameters:                     # of all servers of the cluster
         max_connections: 100          # controlled: only here, never in the file of a node
-        max_wal_senders: 10
-        max_replication_slots: 10
-        wal_level: replica
         wal_keep_size: 128MB
   initdb:                             # options of initdb
     - encoding: UTF8

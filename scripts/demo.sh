@@ -146,14 +146,7 @@ raft:
   password: "$password"
 bootstrap:
   dcs:
-    ttl: 10
-    loop_wait: 5
-    retry_timeout: 3
-    heartbeat_timeout: 2s
-    switchover_warmup_timeout: 10
-    synchronous_mode: quorum
     postgresql:
-      use_pg_rewind: true
       parameters: {max_connections: 50}
   initdb: [encoding: UTF8, data-checksums]
 postgresql:

@@ -330,7 +330,7 @@ my $ys = column('SY', 'synchronous standby', \@standby);
 $table->probe([ $yp, $ys ], \@checks);
 call($yp, 'POST /switchover', '{"leader": "LEADER", "candidate": "absent"}');
 is_compatible($yp, $ys);
-configure({ synchronous_mode => undef });
+configure({ synchronous_mode => JSON::PP::false });
 wait_both('it is none any more', sub {
 	my ($c) = @_;
 	return status_of($standby[$c], '/sync') == 503 && status_of($standby[$c], '/async') == 200

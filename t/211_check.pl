@@ -90,7 +90,7 @@ $cluster->is_soon(sub { my $text = $two->rest('/metrics')->{content}; join ' ', 
 $cluster->is_soon(sub { my $text = $two->sql('SELECT code FROM patroni.finding'); join ' ', grep { $text !~ /^$_$/m } sort keys %found },
 	'', 'SQL lacks none of them');
 
-$cluster->edit_config({ synchronous_mode => undef, maximum_lag_on_failover => 1000,
+$cluster->edit_config({ synchronous_mode => JSON::PP::false, maximum_lag_on_failover => 1000,
 		postgresql => { %{ $cluster->key_json('config')->{postgresql} }, use_slots => JSON::PP::false } });
 $two->{config}{restapi} = { %{ $two->{config}{restapi} }, authentication => { username => 'operator', password => 'other' }, certfile => "$tls.crt", keyfile => "$tls.key" };
 $two->{config}{postgresql}{recovery_conf} = { recovery_min_apply_delay => '1h' };

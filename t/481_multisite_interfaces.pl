@@ -95,7 +95,7 @@ $hosts->soon('the longer ttl is in effect', qr/^0 t/, sub { $hosts->run_sql($nor
 my $started = $hosts->run_sql($north, 'SELECT pg_postmaster_start_time()');
 
 $heading = 'Setting up';
-my $setup = fetch('patroni_ctl setup --site');
+my $setup = fetch('patroni_ctl setup --site') . ' --automatic-site-failover';
 
 like($hosts->run_on($north, $setup =~ s/,10\.0\.0\.3//r), qr/^1 .*a third place/s, 'a witness in two places is refused');
 like($hosts->run_on($north, $setup =~ s/--members \S+/--members 10.0.0.2,10.0.0.4/r), qr/^1 .*two nodes cannot keep a quorum/s, 'so is a site of two nodes');

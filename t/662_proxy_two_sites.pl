@@ -69,7 +69,7 @@ lead_to('one site', $north);
 
 # --- a second site ---
 
-$hosts->on($north, 'patroni_ctl setup --site north --second-site south --members 10.0.0.2 --witness-dcs 10.0.0.1,10.0.0.2,10.0.0.3');
+$hosts->on($north, 'patroni_ctl setup --site north --second-site south --automatic-site-failover --members 10.0.0.2 --witness-dcs 10.0.0.1,10.0.0.2,10.0.0.3');
 for my $host ($north, $south, $proxy)
 {
 	install('witness.yml', $host);

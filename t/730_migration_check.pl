@@ -18,7 +18,7 @@ symlink $ENV{PATRONI_CTL} =~ s/ctl$/supervisor/r, $patroni or BAIL_OUT("symlink:
 sub check
 {
 	my ($direction, %change) = @_;
-	my %node = (dcs => 'etcd3: {host: 127.0.0.1}', access => 'allowlist: [10.0.0.1]', major => 15, dynamic => '{"ttl": 30}',
+	my %node = (dcs => 'etcd3: {host: 127.0.0.1}', access => 'allowlist: [10.0.0.1]', major => 15, dynamic => '{"ttl": 30, "synchronous_mode": false}',
 		libraries => [qw(plpgsql patroni_bgw)], bin_dir => "bin_dir: $base/bin", login => '', server => '', top => '', %change);
 
 	unlink glob "$base/lib/*";
@@ -61,7 +61,6 @@ like(check('migration', access => $_), qr/^0 .*until restapi.authentication/s, "
 is(check('migration', access => $_), '0 ', "access control: $_") for 'authentication: {username: a, password: b}', 'allowlist_include_members: true';
 like(check('rollback', dynamic => '{"heartbeat_timeout": "2s"}'), qr/^1 .*ignores heartbeats/s, 'heartbeats prevent a rollback');
 is(check('rollback', dynamic => '{"heartbeat_timeout": 0, "pause": false}'), '0 ', 'unless they are off');
-like(check('rollback', dynamic => '{"synchronous_mode": "quorum"}'), qr/^0 .*before 4.0/s, 'quorum commit is a warning');
 is(check('migration', access => 'auth: "a:b:c"'), '0 ', "Patroni's short form of a login");
 
 PatroniCluster::spew("$base/bin/postgres", "#!/bin/sh\n");
@@ -77,7 +76,7 @@ symlink "$base/bin/postgres", "$base/links/postgres" or BAIL_OUT("symlink: $!");
 mkdir "$base/data/$_" for qw(pg_replslot pg_replslot/connector);
 PatroniCluster::spew("$base/data/pg_replslot/connector/state", pack('x16 Z64 L', 'connector', 5));
 like(check('migration'), qr/^0 .*connector: these logical slots are not declared/s, 'an undeclared logical slot is a warning');
-is(check('migration', dynamic => '{"slots": {"connector": {"type": "logical", "database": "app", "plugin": "pgoutput"}}}'), '0 ', 'a declared one is not');
+is(check('migration', dynamic => '{"synchronous_mode": false, "slots": {"connector": {"type": "logical", "database": "app", "plugin": "pgoutput"}}}'), '0 ', 'a declared one is not');
 like(check('migration', dynamic => '{"ignore_slots": [{"name": "connector"}]}'), qr/^0 .*connector: these logical slots are not copied/s, 'an ignored one is');
 unlink "$base/data/pg_replslot/connector/state";
 
@@ -95,7 +94,7 @@ for my $program (qw(patroni_aws /usr/bin/patroni_barman patroni.scripts.aws /usr
 	like(check('migration', server => $server), qr/^1 (?!.*master).*\Q$program\E: this is removed/s, 'and prevents the swap');
 }
 like(check('migration', dynamic => '{"postgresql": {"recovery_conf": {"restore_command": "patroni_barman %f %p"}}}'), qr/^0 .*patroni_barman: /s, 'also in the DCS');
-is(check('migration', dynamic => '{"ignore_slots": [{"name": "patroni_barman"}]}'), '0 ', 'a name is no command');
+is(check('migration', dynamic => '{"ignore_slots": [{"name": "patroni_barman"}], "synchronous_mode": false}'), '0 ', 'a name is no command');
 
 # Each item: the node, its name in the message, and the exit codes for Patroni and the previous release; "-" if it is not named.
 PatroniCluster::spew("$base/password", "secret\n");
@@ -117,6 +116,11 @@ for my $item (
 }
 like(check('downgrade=0.9'), qr/^1 .*only to version 1.8/s, 'no other release can follow this one');
 is(check('rollback', server => $callback, top => 'compat_version: 3.0.2'), '0 ', 'Patroni 3 passes the same role');
+like(check($_, dynamic => '{"ttl": 30}'), qr/^0 .*will set this to "quorum".*synchronous_mode=false/s, "the check before the $_ announces quorum commit") for qw(migration upgrade);
+is(check('upgrade'), '0 ', 'but not if the operator has chosen a mode');
+is(check('upgrade', dynamic => '{"postgresql": {"parameters": {"synchronous_standby_names": "a"}}}'), '0 ', 'or the standbys');
+like(check('rollback', dynamic => '{"synchronous_mode": "quorum"}', top => 'compat_version: 3.0.2'), qr/^1 .*"quorum" as off/s, 'Patroni 3 would not obey it');
+is(check('rollback', dynamic => '{"synchronous_mode": "quorum"}', top => 'compat_version: 4.0'), '0 ', 'Patroni 4 does');
 like(check('downgrade=old'), qr/^2 .*invalid version/, 'a downgrade needs a version');
 
 PatroniCluster::spew("$base/data.patroni-upgraded", qq({"data_dir": "$base/next", "bin_dir": "$base/bin", "config_dir": ""}));

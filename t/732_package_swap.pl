@@ -158,11 +158,9 @@ like($hosts->run_on(2, "dpkg --force-depends --remove postgresql-$major-patroni-
 	'removing the library of a running server is a warning');
 like($hosts->run_on(2, 'patroni_ctl check'), qr/^1 .*node2: it would not start again: .*patroni_bgw.so was removed/s, 'and a problem for "check"');
 $hosts->on(2, "$apt --fix-broken install");
-my ($turn_on) = $hosts->run_on(1, 'patroni_ctl check') =~ /^ +(patroni_ctl edit-config $scope .*)/m;
 my $page = ManualPage->new('docs/migrate-from-patroni.md', $major);
 
-is($turn_on, $page->fetch('Turning on the new features', 'patroni_ctl edit-config') =~ s/demo/$scope/r =~ s/ --pg wal_level=logical//r, 'check prints the command of the manual');
-$hosts->on(1, $turn_on =~ s/=2s/=10s/r . ' --force');
+$hosts->on(1, $page->fetch('Turning on the new features', 'patroni_ctl edit-config') =~ s/demo/$scope/r =~ s/=2s/=10s/r . ' --force');
 $hosts->wait_for('the setting has arrived', sub { $hosts->run_on(2, "cat /var/lib/postgresql/$major/swap/patroni.dynamic.json") =~ /heartbeat_timeout/ });
 like($hosts->run_on(2, "$apt install patroni"), qr/^100 .*Patroni ignores heartbeats/s, 'a rollback is refused for what Patroni lacks');
 $hosts->on(2, q{cd /root; mkdir -p old/DEBIAN; dpkg-deb --field /usr/repository/patroni-bgw_* | sed 's/^Version.*/Version: 0.9+deb12/' > old/DEBIAN/control;}

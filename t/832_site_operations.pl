@@ -87,7 +87,7 @@ $hosts->on($north, 'cd /; runuser -u postgres -- psql -h /run/postgresql -Xq -v 
 # PostgreSQL 15.20 gives each column the option pg_attver, which a minor version that was released earlier cannot restore.
 $hosts->on($north, "cd /; runuser -u postgres -- psql -h /run/postgresql -Xq $_", input => 'UPDATE pg_attribute SET attoptions = NULL WHERE attoptions IS NOT NULL AND attrelid >= 16384') for qw(postgres app);
 $hosts->on($north, 'patroni_ctl backup enable --force --repository /var/lib/pgbackrest');
-$hosts->on($north, 'patroni_ctl setup --site north --second-site south --members 10.0.0.2 --witness-dcs 10.0.0.1,10.0.0.2,10.0.0.3');
+$hosts->on($north, 'patroni_ctl setup --site north --second-site south --automatic-site-failover --members 10.0.0.2 --witness-dcs 10.0.0.1,10.0.0.2,10.0.0.3');
 for my $host ($north, $south, $proxy)
 {
 	install('witness.yml', $host);

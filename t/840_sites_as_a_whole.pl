@@ -18,7 +18,7 @@ plan skip_all => 'pgBackRest is not installed' unless PatroniCluster::program('p
 my $hosts = Hosts->new(pause_s => 1);
 my ($north, $south, $third) = (1, 2, 3);
 my ($etc, $repository) = qw(/etc/patroni_bgw /srv/backups);
-my $second_site = 'patroni_ctl setup --site north --second-site south --members 10.0.0.2 --witness-dcs 10.0.0.1,10.0.0.2,10.0.0.3';
+my $second_site = 'patroni_ctl setup --site north --second-site south --automatic-site-failover --members 10.0.0.2 --witness-dcs 10.0.0.1,10.0.0.2,10.0.0.3';
 my $witness = "patroni_ctl setup --witness --force $etc/witness.yml";
 
 # A site of one node has no standby.

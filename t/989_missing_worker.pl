@@ -28,11 +28,11 @@ is(n_alarms(), 0, 'a worker that restarts is not reported');
 
 PatroniCluster::spew($damaged, 'not a library');
 kill 'TERM', $standby->worker_pid;
-$cluster->soon('a missing worker is', qr/Health: degraded.*"node2" has no patroni worker/s, $primary, 'list');
+$cluster->soon('a missing worker is', qr/Health: degraded.*"node2" has no patroni worker/s, sub { $primary->ctl('list') });
 is(n_alarms(), 1, '... with its own code');
 
 unlink $damaged;
-$cluster->soon('the finding ends when the worker runs again', qr/Health: healthy/, $primary, 'list');
+$cluster->soon('the finding ends when the worker runs again', qr/Health: healthy/, sub { $primary->ctl('list') });
 is($cluster->switch_to($standby), $standby, '... and the standby can be promoted');
 
 done_testing();

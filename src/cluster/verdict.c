@@ -21,6 +21,7 @@
 #include "cluster/concerns.h"
 #include "cluster/records/operation.h"
 #include "cluster/roster.h"
+#include "cluster/sync_mode.h"
 #include "cluster/text.h"
 #include "cluster/verdict_internal.h"
 #include "cluster/verdict_sites.h"
@@ -769,6 +770,17 @@ judge_heartbeats(Judgement *judgement)
 }
 
 static void
+judge_mode(Judgement *judgement)
+{
+	const ClusterView *view = judgement->facts->view;
+	Error why;
+
+	if (view != NULL && !sync_mode_is_obeyed(view, view->config_json, &why))
+		verdict_add(judgement, REASON_MODE_IGNORED, NULL, SYNC_MODE_IGNORED_HINT, "%s",
+					why.message);
+}
+
+static void
 judge_archive(Judgement *judgement)
 {
 	const VerdictFacts *facts = judgement->facts;
@@ -969,6 +981,7 @@ verdict_of(const VerdictFacts *observed)
 	verdict_judge_copies(&judgement);
 	judge_failover(&judgement);
 	judge_heartbeats(&judgement);
+	judge_mode(&judgement);
 	verdict_judge_proxies(&judgement);
 	judge_archive(&judgement);
 	judge_rollback(&judgement);

@@ -19,6 +19,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cluster/sync_mode.h"
 #include "config/setting_units.h"
 
 #define ATTEMPTS  100 /* each lost one is the success of another client */
@@ -184,6 +185,11 @@ check(Command *command, const CommandNode *node, Answer *answer)
 	if (!multisite_allows_dynamic(node->settings->document, command->value, view->config_json,
 								  &error))
 		return refuse(answer, ANSWER_INVALID, error.message, NULL);
+	if (!sync_mode_allows_change(view, command->value, &error))
+	{
+		answer_set(answer, ANSWER_INVALID, error.message, error.detail, error.hint);
+		return COMMAND_END;
+	}
 	/* with an outdated view, only the write shows whether there is nothing to change */
 	if (!command->may_be_outdated && view->config_json != NULL &&
 		json_text_equal(view->config_json, command->value))

@@ -2,7 +2,7 @@
  *
  * dynamic.c
  *      The dynamic configuration: the store's "config" key, which is one JSON
- *      object for the whole cluster.  How it begins and how it is patched;
+ *      object for the whole cluster.  How it is patched;
  *      dynamic_check.c says what of it can be used.
  *
  *-------------------------------------------------------------------------
@@ -11,48 +11,6 @@
 
 #include <stdlib.h>
 #include <string.h>
-
-/* What a cluster of ours begins with where bootstrap.dcs says nothing. */
-static const struct
-{
-	const char *key;
-	int value;
-} initial_defaults[] = {
-	{ "ttl", 10 },
-	{ "loop_wait", 5 },
-	{ "retry_timeout", 3 },
-};
-
-/* The first "config" key of a new cluster, malloc'ed; NULL without memory. */
-char *
-settings_initial_dynamic(const LocalConfig *local)
-{
-	const json_t *given = document_get(local->document, "bootstrap.dcs");
-	json_t *config = json_is_object(given) ? json_deep_copy(given) : json_pack("{}");
-	char *text;
-
-	if (config == NULL)
-		return NULL;
-	for (size_t i = 0; i < sizeof(initial_defaults) / sizeof(initial_defaults[0]); i++)
-	{
-		const json_t *value = json_object_get(config, initial_defaults[i].key);
-
-		if (value == NULL || json_is_null(value))
-			json_object_set_new(config, initial_defaults[i].key,
-			                    json_integer(initial_defaults[i].value));
-	}
-	if (json_object_get(config, "failsafe_mode") == NULL ||
-	    json_is_null(json_object_get(config, "failsafe_mode")))
-		json_object_set_new(config, "failsafe_mode", json_false());
-	/* without it, a failover can lose one half of a distributed transaction */
-	if (citus_is_configured(local->document) &&
-	    (json_object_get(config, "synchronous_mode") == NULL ||
-	     json_is_null(json_object_get(config, "synchronous_mode"))))
-		json_object_set_new(config, "synchronous_mode", json_string("quorum"));
-	text = json_dumps(config, JSON_COMPACT | JSON_ENSURE_ASCII);
-	json_decref(config);
-	return text;
-}
 
 static json_t *
 load_object(const char *text, const char *what, Error *error)

@@ -12,8 +12,8 @@
 #include <unistd.h>
 
 #include "config/hba_members.h"
+#include "config/initial.h"
 #include "config/isolated.h"
-#include "config/recommended.h"
 
 #define OLDEST_MAJOR 15
 #define NEWEST_MAJOR 19
@@ -203,8 +203,9 @@ static void
 write_bootstrap(FILE *out, const Sample *sample)
 {
 	fputs("\nbootstrap:  # used once; later: patroni_ctl edit-config\n", out);
-	recommended_write(out, sample->is_for_setup ? FILE_FOR_NEW : FILE_FOR_SAMPLE,
-					  sample->is_synchronous);
+	initial_write(out, sample->is_synchronous);
+	if (sample->is_for_setup)
+		fputs("        patroni.consistent_failover: on\n", out);
 	write_items(out, 8, sample->parameters);
 	if (sample->staging != NULL)
 		fputs("        " ISOLATION_PARAMETER ": on\n", out);

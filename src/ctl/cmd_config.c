@@ -20,6 +20,7 @@
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/privilege.h"
+#include "cluster/sync_mode.h"
 #include "config/setting_units.h"
 #include "ctl/admit.h"
 #include "ctl/backup/backup.h"
@@ -314,11 +315,12 @@ refuse_mistakes(Ctl *ctl, const CtlCluster *cluster, const json_t *config, const
 		return true;
 	}
 	if ((error.message[0] != '\0' ||
+		 !sync_mode_allows_change(&cluster->groups[0].view, config_json, &error) ||
 		 !dynamic_size_fits(config_json, before, store_section(ctl->document), &error)) &&
 		client_program(ctl, cluster) != CTL_PROGRAM_PATRONI)
 	{
 		free(before);
-		ctl_fail("%s", error.message);
+		(void) ctl_report(&error);
 		return true;
 	}
 	config_problems_init(&problems);

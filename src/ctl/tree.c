@@ -568,6 +568,9 @@ static const CtlOption setup_options[] = {
 	{ OPTION_WITNESSES, "--witness-dcs, --witnesses", "TEXT",
 	  "With --second-site: the hosts of the witness DCS, one in each site and one in a third place",
 	  NULL, false },
+	{ OPTION_AUTOMATIC_FAILOVER, "--automatic-site-failover", NULL,
+	  "With --second-site: the standby site takes over by itself, which loses the latest commits",
+	  NULL, false },
 	{ OPTION_FORCE, "--force", NULL,
 	  "Ask no questions. Without --secure, --existing or --citus, a new cluster then has a REST "
 	  "API with plain HTTP, and TLS is optional for clients",

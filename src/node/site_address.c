@@ -91,7 +91,7 @@ trusted_record(const Host *host, const ClusterView *witness)
 	bool verifies;
 
 	if (!value_to_bool(setting, &verifies))
-		verifies = false;
+		verifies = true;
 	if (!host->settings.multisite.is_enabled || (verifies && key_of(host) == NULL))
 		return NULL;
 	for (int key = SITE_KEY_LEASE; key <= SITE_KEY_REPORT_2; key++)

@@ -36,6 +36,7 @@
 #include "postgres/own_conf.h"
 #include "daemon/log.h"
 #include "daemon/notify.h"
+#include "supervisor/default_mode.h"
 #include "supervisor/operation/agent_runner.h"
 #include "supervisor/listen_wait.h"
 #include "supervisor/own_cluster.h"
@@ -614,6 +615,7 @@ turn(Supervisor *supervisor)
 	(void) act_keep_watchdog(supervisor);
 	files_turn(supervisor);
 	own_cluster_record(supervisor);
+	default_mode_turn(supervisor->host);
 	takeovers_look(&supervisor->takeovers, host_view(supervisor->host), clock_now_ms(),
 				   clock_wall_ms());
 	citus_watch_turn(supervisor);

@@ -27,7 +27,7 @@ sub new
 			my ($node, $config) = @_;
 
 			$self->{witness} //= { %{ $config->{etcd3} } };
-			$config->{multisite} = { name => $site, scope => 'witness', etcd3 => $self->{witness}, ttl => 2 * $TTL };
+			$config->{multisite} = { name => $site, mode => 'automatic', scope => 'witness', etcd3 => $self->{witness}, ttl => 2 * $TTL };
 			$node->{log} =~ s{([^/]+)$}{$site-$1};
 			small_wal($node, $config);
 			$option{config}->($node, $config);

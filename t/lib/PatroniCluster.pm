@@ -1282,6 +1282,7 @@ sub new
 	return $self;
 }
 
+# Unless the cluster has the option has_defaults, the file states Patroni's values where those of a new cluster differ.
 sub default_config
 {
 	my ($self, %option) = @_;
@@ -1295,6 +1296,7 @@ sub default_config
 		fsync => $ENV{PATRONI_TEST_FSYNC} // 'off',		# nothing here pulls the plug
 		log_line_prefix => '%m [%p] ',
 		wal_keep_size => '64MB',
+		($from{has_defaults} ? () : (wal_level => 'replica', max_replication_slots => 10, max_wal_senders => 10)),
 		%{ $from{parameters} // {} });
 	my %tls = $from{https} ? (certfile => "$cluster->{certificate}.crt", keyfile => "$cluster->{certificate}.key") : ();
 
@@ -1314,9 +1316,12 @@ sub default_config
 			dcs => {
 				loop_wait => 1, retry_timeout => 1,
 				maximum_lag_on_failover => 16777216,
+				($from{has_defaults} ? () : (switchover_warmup_timeout => 0)),
+				($from{has_defaults} || $cluster->{is_like_setup} ? () : (heartbeat_timeout => 0)),
 				%{ $from{dcs} // {} },
 				postgresql => {
 					use_pg_rewind => JSON::PP::true,
+					($from{has_defaults} ? () : map { ("remove_data_directory_on_$_" => JSON::PP::false) } qw(rewind_failure diverged_timelines)),
 					parameters => \%parameters,
 					%{ $from{dcs}{postgresql} // {} },
 				},
@@ -1350,6 +1355,11 @@ sub default_config
 sub write_config
 {
 	my ($self) = @_;
+
+	# Citus needs synchronous replication, and its section is added late
+	my $dcs = $self->{config}{bootstrap} && $self->{config}{bootstrap}{dcs} || {};
+	local $dcs->{synchronous_mode} = JSON::PP::false
+	  if !exists $dcs->{synchronous_mode} && !$self->{config}{citus} && !$self->{cluster}{option}{has_defaults};
 
 	SetupProfile::secure_server($self) if $self->{cluster}{is_like_setup};
 	PatroniCluster::spew($self->{yaml}, PatroniCluster::yaml($self->{config}));

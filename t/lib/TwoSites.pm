@@ -49,6 +49,7 @@ sub configure
 
 	$config->{multisite} = {
 		name => $site->{name},
+		mode => 'automatic',
 		scope => $witness->{scope},
 		etcd3 => { hosts => join q{,}, map { "$witness->{etcd_hosts}{$_}:$witness->{etcd_port}" } $witness->etcd_names },
 		host => join(q{,}, map { $_->{host} } $site->nodes),

@@ -34,7 +34,14 @@ typedef struct Limit
 
 /* What settings_initial_dynamic() makes of {a: ""}. */
 #define INITIAL_SIZE \
-	((int) sizeof("{'a':'','ttl':10,'loop_wait':5,'retry_timeout':3,'failsafe_mode':false}") - 1)
+	((int) sizeof( \
+		 "{'a':'','ttl':10,'loop_wait':5,'retry_timeout':3,'heartbeat_timeout':'2s'," \
+		 "'failsafe_mode':false,'synchronous_mode':'quorum','switchover_warmup_timeout':10," \
+		 "'postgresql':{'use_pg_rewind':true,'remove_data_directory_on_rewind_failure':true," \
+		 "'remove_data_directory_on_diverged_timelines':true,'parameters':{'wal_level':'logical'," \
+		 "'max_replication_slots':64,'max_wal_senders':64,'tcp_keepalives_idle':10," \
+		 "'tcp_keepalives_interval':5,'tcp_keepalives_count':4}}}") - \
+	 1)
 
 static const Limit limits[] = {
 	{ "scope: s\n" RESTAPI STORE SERVER "name: ", "x", "", "", 127, "limit is 127 bytes" },

@@ -648,29 +648,44 @@ test_tags(void **state)
 	assert_non_null(find_problem(&problems, false, NULL, "contradicts"));
 }
 
+/* The value at that dotted path of the file's initial dynamic configuration, as JSON; "": absent. */
+static void
+assert_initial(const char *file, const char *path, const char *expected)
+{
+	LocalConfig *config = read_text(file, NULL, &problems);
+	char *text = settings_initial_dynamic(config);
+	json_t *initial = json_loads(text, 0, NULL);
+	char *value = json_dumps(document_get(initial, path), JSON_ENCODE_ANY);
+
+	assert_string_equal(value != NULL ? value : "", expected);
+	free(value);
+	json_decref(initial);
+	free(text);
+	local_config_free(config);
+}
+
+#define INITIAL(text) MINIMAL "bootstrap: {dcs: {" text "}}\n"
+
 static void
 test_initial_dynamic(void **state)
 {
-	LocalConfig *config;
-	char *text;
-
 	(void) state;
-	config = read_text(MINIMAL, NULL, &problems);
-	text = settings_initial_dynamic(config);
-	assert_string_equal(text,
-	                    "{\"ttl\":10,\"loop_wait\":5,\"retry_timeout\":3,\"failsafe_mode\":false}");
-	free(text);
-	local_config_free(config);
-	config = read_text(
-	    MINIMAL
-	    "bootstrap: {dcs: {ttl: 30, failsafe_mode: true, postgresql: {use_pg_rewind: true}}}\n",
-	    NULL, &problems);
-	text = settings_initial_dynamic(config);
-	assert_string_equal(
-	    text, "{\"ttl\":30,\"failsafe_mode\":true,\"postgresql\":{\"use_pg_rewind\":true},"
-	          "\"loop_wait\":5,\"retry_timeout\":3}");
-	free(text);
-	local_config_free(config);
+	assert_initial(MINIMAL, "ttl", "10");
+	assert_initial(MINIMAL, "synchronous_mode", "\"quorum\"");
+	assert_initial(MINIMAL, "heartbeat_timeout", "\"2s\"");
+	assert_initial(MINIMAL, "postgresql.use_pg_rewind", "true");
+	assert_initial(INITIAL("synchronous_mode: null"), "synchronous_mode", "\"quorum\"");
+	assert_initial(INITIAL("postgresql: {parameters: null}"), "postgresql.parameters.wal_level",
+				   "\"logical\"");
+
+	/* what the operator states wins */
+	assert_initial(INITIAL("ttl: 30"), "ttl", "30");
+	assert_initial(INITIAL("synchronous_mode: off"), "synchronous_mode", "false");
+	assert_initial(INITIAL("failsafe_mode: on"), "heartbeat_timeout", "");
+	assert_initial(INITIAL("postgresql: {parameters: {synchronous_standby_names: a}}"),
+				   "synchronous_mode", "");
+	assert_initial(INITIAL("postgresql: {parameters: {WAL_LEVEL: replica}}"),
+				   "postgresql.parameters.wal_level", "");
 }
 
 static void

@@ -476,6 +476,10 @@ make_configuration(const SimNode *self)
 					 "tags", "nofailover", profile->nofailover == self->index);
 	if (json == NULL)
 		abort();
+	/* the profile turns on what it needs of a new cluster's settings */
+	json_object_update_new(json_object_get(json_object_get(json, "bootstrap"), "dcs"),
+						   json_pack("{s:b, s:i, s:i}", "synchronous_mode", 0, "heartbeat_timeout",
+									 0, "switchover_warmup_timeout", 0));
 	if (profile->engine_keeps_sync)
 	{
 		json_t	   *dcs = json_object_get(json_object_get(json, "bootstrap"), "dcs");

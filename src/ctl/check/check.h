@@ -29,12 +29,9 @@ typedef struct Check
 	json_t *remarks;		 /* by text: its code, status, remedy and members */
 	json_t *rows;			 /* the findings, for a format other than pretty; else NULL */
 	bool is_in_operation;	 /* an upgrade or a restore stops and starts the servers */
-	json_t *parameters;		 /* the leader's, by name; NULL: not known */
-	json_t *ignoring;		 /* the entries of ignore_slots that match the leader's logical slots */
 	json_t *readable;		 /* by database: the first member on which it could be read */
 	json_t *damaged;		 /* the databases that could not, until check_report_damage() */
 	int version_num;		 /* of the member's server, or the last that is known; 0 = none is */
-	int n_capable;			 /* members that understand the recommended settings */
 	bool is_mixed;			 /* of that member and the first, exactly one runs Patroni */
 	int n_problems;
 	int n_members; /* that were checked */

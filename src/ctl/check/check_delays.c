@@ -4,8 +4,8 @@
  *      patroni_ctl check: what would prolong a failover.
  *
  * A failover needs the DCS, a promotion, and clients that find the new primary.  These notes name
- * what each step waits for outside patroni_bgw.  check_features.c has the delays that a recommended
- * setting removes.  A command may hold a secret, so only its name is printed.
+ * what each step waits for outside patroni_bgw.  A command may hold a secret, so only its name is
+ * printed.
  *-------------------------------------------------------------------------
  */
 #include "ctl/check/check_delays.h"
@@ -155,24 +155,17 @@ always_runs(const char *restore_command)
 		   archive_skip_unwrap(restore_command) == NULL;
 }
 
-/*
- * Add the notes for check->member, whose server has these parameters in effect.  The leader must have
- * been checked before, because check_features() offers prefer_streaming for its restore_command.
- */
+/* Add the notes for check->member, whose server has these parameters in effect. */
 void
 check_delays_of_server(Check *check, const json_t *parameters)
 {
-	bool is_on;
-
 	if (!applies(check) || check->member == check->group->leader_member ||
 		group_is_standby_cluster(check->group))
 		return;
 	if (text_of(parameters, "recovery_end_command")[0] != '\0')
 		check_remark(check, CHECK_FAILOVER_DELAY, SHORTEN_COMMAND,
 					 "a promotion waits for recovery_end_command");
-	if (always_runs(text_of(parameters, "restore_command")) &&
-		(!always_runs(text_of(check->parameters, "restore_command")) ||
-		 (value_to_bool(setting_of(check, "postgresql.prefer_streaming"), &is_on) && is_on)))
+	if (always_runs(text_of(parameters, "restore_command")))
 		check_remark(check, CHECK_FAILOVER_DELAY,
 					 "Set postgresql.prefer_streaming=true, and keep the command in "
 					 "postgresql.recovery_conf, not in the server's own files.",

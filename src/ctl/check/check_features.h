@@ -12,6 +12,5 @@
 #include "ctl/check/check.h"
 
 extern void check_features_of_server(Check *check, PGconn *conn);
-extern void check_features(Check *check);
 
 #endif /* PATRONI_CTL_CHECK_FEATURES_H */

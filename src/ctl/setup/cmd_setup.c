@@ -35,7 +35,6 @@
 #include "config/config_internal.h"
 #include "config/node_list.h"
 #include "config/own_store.h"
-#include "config/recommended.h"
 #include "config/rotation.h"
 #include "config/sample.h"
 #include "config/seal.h"
@@ -274,7 +273,7 @@ choose_backup(Setup *setup)
 						json_string(BACKUP_INITIAL_VERIFY_INTERVAL));
 	json_object_set_new(setup->backup, "parallel", json_true());
 	json_object_set_new(setup->backup, "archive_window",
-						json_integer(strtol(RECOMMENDED_ARCHIVE_WINDOW, NULL, 10)));
+						json_integer(BACKUP_INITIAL_ARCHIVE_WINDOW));
 	if (setup->ctl->values[OPTION_CITUS] != NULL)
 		json_object_set_new(setup->backup, "point_interval",
 							json_string(BACKUP_INITIAL_POINT_INTERVAL));

@@ -21,7 +21,7 @@
 #include "base/lease_page.h"
 #include "cluster/text.h"
 #include "config/hba_members.h"
-#include "config/recommended.h"
+#include "config/initial.h"
 #include "config/sample.h"
 #include "ctl/setup/existing_hba.h"
 #include "ctl/setup/setup_directories.h"
@@ -66,7 +66,8 @@ typedef enum Fact
 	"('max_prepared_transactions', 0), ('max_locks_per_transaction', 32), ('wal_keep_size', 16), " \
 	"('track_commit_timestamp', 0), ('wal_level', 0)) AS shared(name, minimum) USING (name) " \
 	"WHERE CASE vartype WHEN 'integer' THEN setting::int >= minimum " \
-	"ELSE setting <> 'minimal' END ORDER BY name"
+	"ELSE setting <> 'minimal' END UNION ALL SELECT name, reset_val FROM pg_settings " \
+	"WHERE name ~ '^tcp_keepalives_' AND source = 'configuration file' ORDER BY name"
 
 typedef struct Server
 {
@@ -232,7 +233,7 @@ write_bootstrap(FILE *out, const Server *server, bool is_synchronous, Error *err
 	fputs("\nbootstrap:  # used once; later: patroni_ctl edit-config\n"
 		  "  attach_only: true  # a node without data waits for the existing server\n",
 		  out);
-	recommended_write(out, FILE_FOR_ATTACHED, is_synchronous);
+	initial_write(out, is_synchronous);
 	for (int i = 0; i < PQntuples(parameters); i++)
 		fprintf(out, "        %s: \"%s\"\n", PQgetvalue(parameters, i, 0),
 				PQgetvalue(parameters, i, 1));

@@ -402,8 +402,9 @@ site_document(const Plan *plan, int site)
 	json_t *document = json_deep_copy(plan->file);
 
 	json_object_set_new(document, "multisite",
-						json_pack("{s:s, s:s, s:b, s:O}", "name", plan->names[site], "mode",
-								  "automatic", "verify_address", true, "raft", plan->witness));
+						json_pack("{s:s, s:s*, s:O}", "name", plan->names[site], "mode",
+								  plan->ctl->flags[OPTION_AUTOMATIC_FAILOVER] ? "automatic" : NULL,
+								  "raft", plan->witness));
 	admit(plan, document, plan->hosts[1 - site]);
 	if (plan->ctl->values[OPTION_CLIENTS] != NULL)
 		admit_clients(plan, document, plan->ctl->values[OPTION_CLIENTS]);
@@ -664,7 +665,7 @@ bool
 setup_sites_is_wanted(const Ctl *ctl)
 {
 	return ctl->values[OPTION_SECOND_SITE] != NULL || ctl->values[OPTION_SITE] != NULL ||
-		   ctl->values[OPTION_WITNESSES] != NULL;
+		   ctl->values[OPTION_WITNESSES] != NULL || ctl->flags[OPTION_AUTOMATIC_FAILOVER];
 }
 
 /* "path" is the file of the existing cluster.  Returns the exit code. */

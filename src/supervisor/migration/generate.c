@@ -23,7 +23,7 @@
 #include <libpq-fe.h>
 
 #include "base/redact.h"
-#include "config/recommended.h"
+#include "config/initial.h"
 #include "config/sample.h"
 #include "postgres/postgres_dir.h"
 #include "daemon/log.h"
@@ -299,9 +299,11 @@ supervisor_generate_sample(const char *path)
 {
 	char address[INET6_ADDRSTRLEN];
 	char members[sizeof(address) + 32];
-	Sample sample = {
-		.scope = "batman", .members = members, .clients = "samenet", .major = sample_newest_major()
-	};
+	Sample sample = { .scope = "batman",
+					  .members = members,
+					  .clients = "samenet",
+					  .is_synchronous = true,
+					  .major = sample_newest_major() };
 	FILE *out = path == NULL ? stdout : open_output(path);
 
 	if (out == NULL)

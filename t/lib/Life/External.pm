@@ -72,8 +72,7 @@ sub create
 		s/batman/demo/g;
 		s/CHANGE_ME/secret/g;
 		s{/15/}{/$self->{major}/}g;
-		s/synchronous_mode: off/synchronous_mode: on/;
-		s/wal_level: replica/wal_level: logical/;
+		s/synchronous_mode: quorum/synchronous_mode: on/;
 		Life::Setup::adapt_to_tests();
 		$self->move_to($host);
 		my $config = $_;

@@ -183,25 +183,21 @@ sub migrate
 	return $self->wait_until_healthy;
 }
 
-# Each value comes from the output of "check".
+# Each value comes from the manual, or from the output of "check".
 sub follow_advice
 {
 	my ($self) = @_;
 	my $advice = $self->on(1, $self->manual(FEATURES, 'patroni_ctl check'));
-	my ($edit) = $advice =~ /^ +(patroni_ctl edit-config .*heartbeat_timeout=2s.*prefer_streaming.*)/m or croak "check prints no command: $advice";
-	my ($endpoint) = $advice =~ m{/sync, /async.* load balancers to /(\w+)} or croak "check names no endpoint: $advice";
+	my $edit = $self->manual(FEATURES, 'patroni_ctl edit-config', demo => $self->scope) . ' --set postgresql.prefer_streaming=true';
 	my @rounds = $advice =~ /(ETCD_.*) Only then (.*)/ or croak "check names no timeout of etcd: $advice";
 	my $history = $self->on(1, 'patroni_ctl history -f tsv');
 
 	$self->services->reconfigure_etcd([/ETCD_(\w+=\w+)/g], $self->members) for @rounds;
 	$self->wait_until_healthy;
 	$self->on(1, 'patroni_ctl history -f tsv') eq $history or croak 'the restarts of etcd have caused a failover';
-	$self->services->set_endpoint($_, $endpoint) for qw(sync async);
-	$self->services->start_haproxy($self->members);
 	$edit =~ s/=2s/=12s/ unless $self->{has_idle_machine};
 	$self->on(1, "$edit --force");
-	$self->on(1, $self->manual(FEATURES, 'patroni_ctl restart') . ' --force', prints => qr/Success/);
-	return $self->on(1, 'patroni_ctl check', prints => qr/\A(?!.*one command turns on)/s);
+	return $self->on(1, $self->manual(FEATURES, 'patroni_ctl restart') . ' --force', prints => qr/Success/);
 }
 
 sub before_migration { return; }

@@ -34,7 +34,7 @@ sub create
 	$self->install($_) for @south;
 	$self->wait_until_running;
 	$self->on(1, $self->manual($SECTION, 'patroni_ctl setup', '10.0.2.1,10.0.2.2,10.0.2.3' => $self->addresses(@south),
-		'10.0.1.1,10.0.2.1,10.0.3.1' => $self->addresses($self->witnesses)));
+		'10.0.1.1,10.0.2.1,10.0.3.1' => $self->addresses($self->witnesses)) . ' --automatic-site-failover');
 	for my $host ($self->witnesses)
 	{
 		$self->send_files('witness.yml', $host);

@@ -78,7 +78,7 @@ sub add_second_site
 	my @voters = grep { $_->{has_site_dcs} } $cluster->hosts;
 	my $files = $first->path("$HOME/sites");
 
-	run($first->enter, qw(patroni_ctl setup --site north --second-site south --members), addresses(@south), '--witness-dcs', addresses(@voters), $CONFIG);
+	run($first->enter, qw(patroni_ctl setup --site north --second-site south --automatic-site-failover --members), addresses(@south), '--witness-dcs', addresses(@voters), $CONFIG);
 	for my $host (@voters)
 	{
 		run('cp', "$files/witness.yml", $host->path($HOME));

@@ -1,0 +1,25 @@
+/*-------------------------------------------------------------------------
+ *
+ * initial.h
+ *      The dynamic configuration with which every new cluster begins.
+ *-------------------------------------------------------------------------
+ */
+#ifndef PATRONI_CONFIG_INITIAL_H
+#define PATRONI_CONFIG_INITIAL_H
+
+#include <stdbool.h>
+#include <stdio.h>
+
+/* The server gives up an unreachable peer after 30 s. */
+#define KEEPALIVES_IDLE		"10"
+#define KEEPALIVES_INTERVAL "5"
+#define KEEPALIVES_COUNT	"4"
+
+#define SLOTS_TO_IGNORE_SQL \
+	"SELECT slot_name FROM pg_catalog.pg_replication_slots " \
+	"WHERE slot_type = 'physical' AND NOT temporary ORDER BY 1"
+
+/* settings.h declares settings_initial_dynamic(). */
+extern void initial_write(FILE *out, bool is_synchronous);
+
+#endif /* PATRONI_CONFIG_INITIAL_H */
