@@ -95,6 +95,7 @@
 #include "backend/fence_shared.h"
 #include "backend/foreign.h"
 #include "backend/isolation.h"
+#include "backend/late_interrupt.h"
 #include "backend/lease_wait.h"
 #include "backend/outgoing.h"
 #include "backend/refuse.h"
@@ -571,6 +572,8 @@ fence_putmessage(char type, const char *text, size_t length)
 	}
 	if (is_withheld)
 		return EOF;
+	if (type == MESSAGE_ERROR && is_ack_pending && !is_ready_buffered)
+		late_interrupt_rewrite(&text, &length);
 	if (unlikely(standby_report_outstanding != 0) && type == MESSAGE_READY)
 		standby_report_withdraw();
 	if (type == MESSAGE_PARAMETER)
@@ -873,7 +876,7 @@ forget_transaction(bool is_committed)
 	is_promise_pending = has_promised = is_committing_anyway = has_write_query = false;
 	sequence_use = SEQUENCES_UNUSED;
 	refuse_transaction_is_over(is_committed);
-	synchronous_end();
+	synchronous_end(is_committed);
 }
 
 static void
@@ -1037,7 +1040,7 @@ fence_utility(PlannedStmt *statement, const char *query, bool read_only_tree,
 		acknowledge(GetFlushRecPtr(NULL),
 					synchronous_has_prepared_end(((TransactionStmt *) node)->kind ==
 												 TRANS_STMT_COMMIT_PREPARED));
-		synchronous_end();
+		synchronous_end(true);
 	}
 }
 

@@ -9,8 +9,8 @@
  * acknowledgement.  Two settings go further:
  *
  *  - patroni.defer_cancel lets a commit wait in spite of cancel and
- *    terminate, which are delivered when the wait is over.  A shutdown of the
- *    server still ends the wait.  patroni.consistent_failover does the same,
+ *    terminate; the latter is delivered when the wait is over.  A shutdown of
+ *    the server still ends the wait.  patroni.consistent_failover does the same,
  *    but disconnects the client if the wait goes on for RELEASE_AFTER_US;
  *  - patroni.commit_wait_timeout refuses writing transactions before they
  *    start, when the standbys that they would wait for have been missing for
@@ -384,9 +384,13 @@ synchronous_begin(void)
 		defer_pending_interrupts();
 }
 
-/* It is durable, or it failed: deliver what was kept back. */
+/*
+ * It is durable, or it failed: deliver what was kept back.  A cancel that would report a durable
+ * transaction as failed is dropped, as SyncRepWaitForLSN() drops one.  If the client has been
+ * disconnected, the cancel only ends work that nobody waits for.
+ */
 void
-synchronous_end(void)
+synchronous_end(bool is_durable)
 {
 	if (!is_deferring)
 		return;
@@ -398,7 +402,7 @@ synchronous_end(void)
 							 "for a synchronous standby"),
 					  errdetail("The commit remained invisible until that wait ended.")));
 	deferred_us = 0;
-	if (has_deferred_cancel)
+	if (has_deferred_cancel && (!is_durable || has_released_client))
 		QueryCancelPending = InterruptPending = true;
 	if (has_deferred_terminate)
 		ProcDiePending = InterruptPending = true;

@@ -21,7 +21,7 @@ extern bool synchronous_defers_cancel;
 extern int	commit_wait_timeout_ms;
 
 extern void synchronous_begin(void);
-extern void synchronous_end(void);
+extern void synchronous_end(bool is_durable);
 extern bool synchronous_has_commit(XLogRecPtr end_lsn);
 extern bool synchronous_wrote_in_callback(void);
 extern bool synchronous_standbys_have(XLogRecPtr lsn);
