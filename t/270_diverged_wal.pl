@@ -81,7 +81,7 @@ $cluster->wait_until_streaming;
 check_saved($old, $offset, 'pg_rewind', @xids);
 my @copies = copies($old);
 is(scalar(@copies), 1, 'there is one copy');
-ok(!-e "$copies[0]/no_commits", 'which is not marked for removal');
+like($old->ctl(qw(discard --force)), qr/Keeping \Q$copies[0]\E\n/, 'which discard keeps, because it has commits');
 is(sprintf('%o %o', map { (stat)[2] & oct(777) } "$old->{data_directory}.diverged-wal", @copies), '700 700', 'which only its owner can read');
 
 # --- reinit of a member that has not diverged ---

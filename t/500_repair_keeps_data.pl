@@ -106,7 +106,8 @@ like(PatroniCluster::slurp("$kept/$table"), qr/only here/, 'and its old data is 
 is(join(' ', map { readlink } glob("$two->{data_directory}/pg_tblspc/*"), "$two->{data_directory}/pg_wal", "$kept/pg_wal"),
 	"$space_two $wal $wal.diverged-data", 'the two directories share no link target');
 like($one->ctl('check'), qr/^1 .*diverged data is kept in \Q$kept\E\n/s, 'check lists it');
-like($two->ctl('discard', '--force'), qr/^0 .*Removed \Q$kept\E\n/s, 'discard removes it');
+like($two->ctl('discard', '--force'), qr/Keeping \Q$kept\E\n.*--accept-data-loss/s, 'discard keeps it');
+like($two->ctl(qw(discard --force --accept-data-loss)), qr/^0 .*Removed \Q$kept\E\n/s, '... unless the loss is accepted');
 is(join(q{ }, work_directories(), grep { -e } $kept, "$wal.diverged-data", "$space_two.diverged-data"), q{}, 'completely');
 
 # --- a rewind role without a privilege, and a lost prepared transaction ---

@@ -49,6 +49,8 @@ $hosts->sql(1, "ALTER SYSTEM SET archive_mode = on; CREATE ROLE dba SUPERUSER PA
 $hosts->on(1, 'patroni_ctl backup now');
 $hosts->sql(1, $tablespace =~ s/NAME/late/gr);
 $hosts->sql(1, q{CREATE SUBSCRIPTION feed CONNECTION 'host=/publisher' PUBLICATION feed WITH (connect = false); ALTER SUBSCRIPTION feed ENABLE});
+$hosts->sql(1, q{CREATE EXTENSION postgres_fdw; CREATE SERVER billing FOREIGN DATA WRAPPER postgres_fdw OPTIONS (host '10.0.0.1');}
+	  . q{CREATE USER MAPPING FOR app SERVER billing OPTIONS (password 'of production')});
 my %own = (
 	'system identifier' => 'SELECT system_identifier FROM pg_control_system()',
 	map { ("password of $_" => "SELECT rolpassword FROM pg_authid WHERE rolname = '$_'") } qw(postgres replicator dba));
@@ -80,6 +82,7 @@ isnt($hosts->sql($primary, $own{$_}), $production{$_}, "the $_ is not production
 is($hosts->sql($primary, q{SELECT rolpassword IS NOT NULL FROM pg_authid WHERE rolname = 'app'}), 't', 'an application keeps its password');
 is($hosts->sql($primary, 'SELECT subenabled, subslotname FROM pg_subscription'), 'f|', 'the subscription is disabled, and has no slot');
 is($hosts->sql($primary, q{SELECT count(*) FROM pg_stat_activity WHERE backend_type ~ 'logical'}), 0, '... and no such worker is started');
+is($hosts->sql($primary, 'SELECT srvoptions, umoptions FROM pg_foreign_server, pg_user_mapping'), '{host=/nonexistent}|', 'the foreign server leads nowhere');
 is($hosts->sql($primary, 'SHOW archive_mode; SHOW default_text_search_config'), "off\npg_catalog.english", 'only harmless settings are copied');
 is($hosts->on($primary, 'readlink /var/lib/postgresql/*/staging/pg_wal'), '/var/lib/postgresql/wal', 'the WAL is in its directory');
 $hosts->wait_for('check finds no problem', sub { my ($seen) = @_; (my $status, $$seen) = $hosts->try_on(4, 'patroni_ctl check'); $status == 0 });

@@ -410,7 +410,7 @@ const Setting setting_table[] = {
 	  DOC("Client certificate. Members verify each other's certificate chain only if this is set.") },
 	{ "ctl", "keyfile", IS(PATH), ENV, DOC("The private key, if it is not in `certfile`.") },
 	{ "ctl", "keyfile_password", IS(TEXT), ENV, DOC("Password of the private key.") },
-	{ "ctl", "insecure", IS(BOOL), ENV, NEEDS(NEXT_COMMAND), DOC("`patroni_ctl` does not verify certificates.") },
+	{ "ctl", "insecure", IS(BOOL), ENV, DOC("`patroni_ctl` and the members do not verify the certificates of the REST API.") },
 	{ "ctl", "layout", IS(TEXT), DEFAULT("3.0"), NEEDS(NEXT_COMMAND),
 	  DOC("[Table layout](ctl.md#table-layouts) of `patroni_ctl`.") },
 	{ "restapi", "thread_pool_size", INTEGER(5, NO_LIMIT), ENV, IDLE(NULL, "there are no threads") },

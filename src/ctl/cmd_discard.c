@@ -8,15 +8,47 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
+#include "base/file.h"
 #include "cluster/text.h"
 #include "ctl/local_server.h"
 #include "postgres/replace/kept_data.h"
 #include "postgres/postgres_files.h"
 
+/* May this be the only record of commits that a failover has lost? */
+static bool
+has_lost_commits(const json_t *item)
+{
+	return strcmp(text_of(item, "kind"), "diverged_data") == 0 ||
+		   (strcmp(text_of(item, "kind"), "diverged_wal") == 0 &&
+			!directory_has(text_of(item, "path"), KEPT_WAL_NO_COMMITS));
+}
+
+/* Remove those from the list, and print them.  Returns their number. */
 static int
-discard(const Ctl *ctl, const json_t *kept, const char *data_directory)
+spare_lost_commits(json_t *kept)
+{
+	int count = 0;
+
+	for (size_t i = 0; i < json_array_size(kept);)
+		if (has_lost_commits(json_array_get(kept, i)))
+		{
+			printf("Keeping %s\n", text_of(json_array_get(kept, i), "path"));
+			json_array_remove(kept, i);
+			count++;
+		}
+		else
+			i++;
+	if (count > 0)
+		puts("That may be the only record of commits that a failover has lost. To remove it, add "
+			 "--accept-data-loss.");
+	return count;
+}
+
+static int
+discard(const Ctl *ctl, json_t *kept, const char *data_directory)
 {
 	char note[PATH_MAX];
 	bool is_restoring =
@@ -27,6 +59,9 @@ discard(const Ctl *ctl, const json_t *kept, const char *data_directory)
 
 	if (is_restoring)
 		puts("A restore is in progress: the old data of restores is kept until it ends.");
+	if (!ctl->flags[OPTION_ACCEPT_DATA_LOSS] && spare_lost_commits(kept) > 0 &&
+		json_array_size(kept) == 0)
+		return ctl_fail("Nothing was removed");
 	if (json_array_size(kept) == 0)
 	{
 		if (!is_restoring)

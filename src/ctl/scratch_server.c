@@ -459,15 +459,11 @@ scratch_connect(const ScratchServer *server, const Settings *settings, const cha
 	return conn;
 }
 
-/* Release the locks of prepared transactions, which nobody finishes here.  False: see "error". */
+/* For each row of "query", run the statement in its second column in the database of its first. */
 bool
-scratch_roll_back_prepared(PGconn *conn, Error *error)
+scratch_run_in_databases(PGconn *conn, const char *query, Error *error)
 {
-	PGresult *result = local_server_query(
-		conn,
-		"SELECT database, format('ROLLBACK PREPARED %L', gid) FROM pg_prepared_xacts "
-		"JOIN pg_database ON datname = database WHERE datallowconn",
-		NULL, error);
+	PGresult *result = local_server_query(conn, query, NULL, error);
 	bool ok = result != NULL;
 
 	for (int i = 0; ok && i < PQntuples(result); i++)
@@ -479,4 +475,15 @@ scratch_roll_back_prepared(PGconn *conn, Error *error)
 	}
 	PQclear(result);
 	return ok;
+}
+
+/* Release the locks of prepared transactions, which nobody finishes here.  False: see "error". */
+bool
+scratch_roll_back_prepared(PGconn *conn, Error *error)
+{
+	return scratch_run_in_databases(
+		conn,
+		"SELECT database, format('ROLLBACK PREPARED %L', gid) FROM pg_prepared_xacts "
+		"JOIN pg_database ON datname = database WHERE datallowconn",
+		error);
 }

@@ -69,6 +69,7 @@ extern void scratch_stop(ScratchServer *server, int signal_number);
 extern const char *scratch_superuser(const Settings *settings);
 extern PGconn *scratch_connect(const ScratchServer *server, const Settings *settings,
 							   const char *database, const char *encoding, Error *error);
+extern bool scratch_run_in_databases(PGconn *conn, const char *query, Error *error) MUST_CHECK;
 extern bool scratch_roll_back_prepared(PGconn *conn, Error *error) MUST_CHECK;
 
 #endif /* PATRONI_CTL_SCRATCH_SERVER_H */

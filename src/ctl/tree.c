@@ -224,6 +224,15 @@ static const CtlOption no_options[] = { HELP, END };
 static const CtlOption format_options[] = { FORMAT("pretty"), HELP, END };
 static const CtlOption force_options[] = { FORCE, HELP, END };
 
+static const CtlOption discard_options[] = {
+	{ OPTION_ACCEPT_DATA_LOSS, "--accept-data-loss", NULL,
+	  "Also delete diverged WAL and data that may have commits which a failover has lost", NULL,
+	  false },
+	FORCE,
+	HELP,
+	END,
+};
+
 static const CtlOption renew_options[] = {
 	{ OPTION_IF_DUE, "--if-due", NULL, "Only if it expires within 273 days", NULL, false },
 	HELP,
@@ -943,7 +952,7 @@ const CtlCommand ctl_commands[] = {
 			  "that of a failed bootstrap. \"check\" lists them.\n"
 			  "See docs/reference/data-removal.md#what-is-kept.",
 	  .arguments = "",
-	  .options = force_options, .run = command_discard,
+	  .options = discard_options, .run = command_discard,
 	  .examples = "patroni_ctl discard" },
 	{ .name = "dsn",
 	  .help = "Print the connection string of a member, or one for applications.\n"

@@ -5,9 +5,9 @@
  *
  * Every question ends in exactly one answer or in peers_forget_all(): silence
  * is an answer too, with is_reachable false.  As Patroni does, the HTTP status
- * is not looked at, only the JSON.  Nor is the peer's certificate verified,
- * unless there is one of our own (ctl.certfile): then its chain is, not its
- * name.  An answer is no proof of anything, it only makes a race more orderly;
+ * is not looked at, only the JSON.  The chain of the peer's certificate, but
+ * not its name, is verified if we have a CA or a certificate (ctl.certfile).
+ * An answer is no proof of anything, it only makes a race more orderly;
  * the store decides who leads.  But for POST /failsafe (src/ha/failsafe.c):
  * there the answer is a promise, and status and text both have to be right.
  *-------------------------------------------------------------------------
@@ -46,6 +46,7 @@ struct Peers
 	char cert[SETTINGS_PATH_MAX];
 	char key[SETTINGS_PATH_MAX];
 	char key_password[256];
+	bool verifies; /* the certificates of the others */
 	OwnKeys witness_keys; /* its password is "" until they are made */
 	PeerRequest requests[PEER_REQUESTS_MAX];
 };
@@ -98,6 +99,7 @@ peers_configure(Peers *peers, const Settings *settings)
 	const json_t *ctl = json_object_get(settings->document, "ctl");
 	const json_t *restapi = json_object_get(settings->document, "restapi");
 	const json_t *authentication = json_object_get(ctl, "authentication");
+	bool is_insecure;
 
 	if (!json_is_object(authentication))
 		authentication = json_object_get(restapi, "authentication");
@@ -109,6 +111,11 @@ peers_configure(Peers *peers, const Settings *settings)
 	copy_setting(peers->cert, sizeof(peers->cert), ctl, "certfile");
 	copy_setting(peers->key, sizeof(peers->key), ctl, "keyfile");
 	copy_setting(peers->key_password, sizeof(peers->key_password), ctl, "keyfile_password");
+
+	/* as for patroni_ctl, "insecure" has no effect on the chain if we have a certificate */
+	if (!value_to_bool(json_object_get(ctl, "insecure"), &is_insecure))
+		is_insecure = false;
+	peers->verifies = peers->cert[0] != '\0' || (peers->cacert[0] != '\0' && !is_insecure);
 }
 
 /* A descriptor that is readable when peers_process() has something to do. */
@@ -278,11 +285,11 @@ set_credentials(const Peers *peers, HttpOptions *options, int timeout_ms)
 {
 	options->username = peers->username[0] != '\0' ? peers->username : NULL;
 	options->password = peers->username[0] != '\0' ? peers->password : NULL;
-	options->cacert = peers->cert[0] != '\0' ? peers->cacert : NULL;
+	options->cacert = peers->verifies ? peers->cacert : NULL;
 	options->cert = peers->cert;
 	options->key = peers->key;
 	options->key_password = peers->key_password;
-	options->insecure = peers->cert[0] == '\0';
+	options->insecure = !peers->verifies;
 	options->any_host = true;
 	options->connect_timeout_ms = timeout_ms;
 	options->timeout_ms = timeout_ms;

@@ -34,7 +34,6 @@
 #include "postgres/data_files.h"
 
 #define PARTIAL	   "partial"
-#define NO_COMMITS "no_commits" /* an empty file in a copy */
 #define CHUNK_SIZE 65536
 
 static int
@@ -234,7 +233,7 @@ keep_copy(SavedWal *saved, const char *base, const char *partial, Error *error)
 				   contains(saved->path, partial);
 	ok = is_known || name_copy(saved, base, partial, error);
 	/* the same files can have commits behind an earlier fork point */
-	if (is_known && path_join(mark, sizeof(mark), saved->path, NO_COMMITS))
+	if (is_known && path_join(mark, sizeof(mark), saved->path, KEPT_WAL_NO_COMMITS))
 		(void) unlink(mark);
 	for (int i = 0; i < n_older; i++)
 		free(older[i]);
@@ -292,17 +291,17 @@ saved_wal_mark_expendable(const SavedWal *saved)
 	struct dirent **copies = NULL;
 	char base[PATH_MAX];
 	char path[PATH_MAX];
-	int n_marked = 0;
+	int n_marked = 1; /* this one, even if the clock has gone back */
 
-	if (path_join(path, sizeof(path), saved->path, NO_COMMITS))
+	if (path_join(path, sizeof(path), saved->path, KEPT_WAL_NO_COMMITS))
 		(void) mknod(path, S_IFREG | 0600, 0);
 	memcpy(base, saved->path, sizeof(base));
 	*strrchr(base, '/') = '\0';
 	for (int i = scandir(base, &copies, is_copy, alphasort) - 1; i >= 0; i--)
 	{
 		if (path_join(path, sizeof(path), base, copies[i]->d_name) &&
-			directory_has(path, NO_COMMITS) && ++n_marked > SAVED_WAL_COPIES &&
-			strcmp(path, saved->path) != 0)
+			strcmp(path, saved->path) != 0 && directory_has(path, KEPT_WAL_NO_COMMITS) &&
+			++n_marked > SAVED_WAL_COPIES)
 			remove_copy(path);
 		free(copies[i]);
 	}

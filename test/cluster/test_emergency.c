@@ -328,6 +328,13 @@ cause_in_standbys(FindingId reason)
 		C("\"incomplete\":\"tablespace 1 is empty\"");
 	else if (reason == REASON_MEMBER_NOT_RUNNING)
 		C("\"state\":\"stopped\"");
+	else if (reason == REASON_MEMBER_UNSUPPORTED)
+		C("\"product_version\":\"1.7.0\"");
+	else if (reason == REASON_MODE_IGNORED)
+	{
+		C("\"version\":\"3.0.2\"");
+		KEYS("\"config\":{\"synchronous_mode\":\"quorum\"}");
+	}
 	else if (reason == REASON_MEMBER_STALLED)
 		C("\"hang\":\"its disk\"");
 	else if (reason == REASON_NEEDS_REINIT)

@@ -425,10 +425,9 @@ test_members(void **state)
 	leader_says(PRIMARY(BOTH, ""));
 	leader_says(PRIMARY(SENDER("b", "async"), ""));
 	assert_judged("degraded accepted: not_replicating");
-	put("members/c", STANDBY(",\"progress\":\"streams again after recovery_min_apply_delay\""));
+	put("members/c", STANDBY(",\"waits_for\":\"apply_delay\""));
 	assert_judged("healthy accepted: (delayed_not_streaming)");
-	put("members/c", STANDBY(",\"progress\":\"streams again after recovery_min_apply_delay\","
-							 "\"needs_reinit\":true"));
+	put("members/c", STANDBY(",\"waits_for\":\"apply_delay\",\"needs_reinit\":true"));
 	assert_judged("degraded accepted: needs_reinit not_replicating");
 	put("members/c", STANDBY(",\"tags\":{\"replicatefrom\":\"b\"}"));
 	assert_judged("healthy accepted:");
@@ -558,7 +557,7 @@ test_missing_wal(void **state)
 	(void) state;
 	leader_says(PRIMARY(SENDER("b", "async"), ""));
 	assert_null(strstr(hint_of("not_replicating"), "reinit"));
-	put("members/c", STANDBY(",\"progress\":\"" PROGRESS_NEEDS_WAL "0/2000000\""));
+	put("members/c", STANDBY(",\"waits_for\":\"removed_wal\""));
 	assert_non_null(strstr(hint_of("not_replicating"), "patroni_ctl reinit"));
 	/* where there is a code, the text does not count */
 	put("members/c", STANDBY(",\"progress\":\"reworded\",\"waits_for\":\"removed_wal\""));

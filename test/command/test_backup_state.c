@@ -283,9 +283,9 @@ static void
 one_standby_verifies(void **state)
 {
 	static Member members[] = {
-		{ .name = "a", .product_version = "1.4.0" },
-		{ .name = "c", .product_version = "1.4.0", .replication_state = "streaming" },
-		{ .name = "b", .product_version = "1.4.0", .replication_state = "streaming" }
+		{ .name = "a", .product_version = "1.8.0" },
+		{ .name = "c", .product_version = "1.8.0", .replication_state = "streaming" },
+		{ .name = "b", .product_version = "1.8.0", .replication_state = "streaming" }
 	};
 
 	(void) state;

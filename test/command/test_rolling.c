@@ -137,7 +137,7 @@ publish(void)
 					 ? NULL
 					 : json_pack("{s:s, s:s, s:s, s:s, s:b, s:{s:b}}", "replication_state",
 								 server->phase >= REPLAYING ? "streaming" : "", "api_url",
-								 "http://x/patroni", "node_id", names[i], "state",
+								 "http://x/patroni", "product_version", "1.8.0", "state",
 								 server->phase == DOWN ? "stopped" : "running", "pause",
 								 world.settings.is_paused, "tags", "nofailover",
 								 server->nofailover));

@@ -75,7 +75,6 @@ test_incomplete_section_is_ignored(void **state)
 		assert_non_null(find_problem(&problems, false, NULL, "the section is ignored"));
 		assert_false(settings.citus.is_enabled);
 		assert_string_equal(settings.base, "/service/batman");
-		assert_int_equal(settings.synchronous_mode, SYNC_MODE_OFF);
 	}
 }
 

@@ -104,10 +104,8 @@ document_with(const char *section, const char *name)
 	json_t *value = json_pack("{s:s}", name, "x");
 	char *dot;
 
-	snprintf(copy, sizeof(copy), "%s",
-			 strcmp(section, "dcs") == 0	? "bootstrap.dcs"
-			 : strcmp(section, "etcd") == 0 ? "etcd3"
-											: section);
+	snprintf(copy, sizeof(copy), "%s%s", strncmp(section, "dcs", 3) == 0 ? "bootstrap." : "",
+			 strcmp(section, "etcd") == 0 ? "etcd3" : section);
 	while (copy[0] != '\0')
 	{
 		dot = strrchr(copy, '.');

@@ -32,10 +32,10 @@ typedef struct Limit
 	const char *message; /* a part of the error for one more */
 } Limit;
 
-/* What settings_initial_dynamic() makes of {a: ""}. */
+/* What settings_initial_dynamic() makes of {a: ""} on Kubernetes. */
 #define INITIAL_SIZE \
 	((int) sizeof( \
-		 "{'a':'','ttl':10,'loop_wait':5,'retry_timeout':3,'heartbeat_timeout':'2s'," \
+		 "{'a':'','ttl':10,'loop_wait':5,'retry_timeout':3," \
 		 "'failsafe_mode':false,'synchronous_mode':'quorum','switchover_warmup_timeout':10," \
 		 "'postgresql':{'use_pg_rewind':true,'remove_data_directory_on_rewind_failure':true," \
 		 "'remove_data_directory_on_diverged_timelines':true,'parameters':{'wal_level':'logical'," \

@@ -49,7 +49,7 @@ set_state(const char *states)
 													 states[i] == 'D' ? "down" : "follower"));
 		if (states[i] != 'D')
 			members[view.n_members++] =
-				(Member){ .name = { 'n', (char) ('1' + i) }, .respects_renewal = true };
+				(Member){ .name = { 'n', (char) ('1' + i) }, .product_version = "1.8.0" };
 	}
 	json_decref(health);
 	facts.health = health =
@@ -232,8 +232,8 @@ refuses_in_an_unsuitable_cluster(void **state)
 	view.has_leader = false;
 	assert_refused(REPLACE(3, 4), "no leader");
 	begin("VVV");
-	members[1].respects_renewal = false;
-	assert_refused(ADD(4), "older version");
+	members[1].product_version[0] = '\0';
+	assert_refused(ADD(4), "on all members");
 	begin("VVV");
 	set_state("VVVV");
 	assert_refused(ADD(5), "not in this configuration file");

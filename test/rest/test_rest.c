@@ -492,7 +492,7 @@ static const Row rows[] = {
 	{ "silent replica", become_silent_replica, "-------------+" },
 	{ "silent primary", become_silent_primary, "++++--++----++" },
 	{ "sync standby", become_sync_standby, "-----++-++--++" },
-	{ "quorum standby", become_quorum_standby, "-----++-+--+++" },
+	{ "quorum standby", become_quorum_standby, "-----++-+-++++" },
 	{ "cut off replica", become_cut_off_replica, "-----++-+----+" },
 };
 

@@ -8,7 +8,8 @@
  *  (2) No configuration file of the other cluster reaches the member's data directory, where the
  *      supervisor would use it.  The work is therefore done beside that directory.
  *  (3) The result has its own system identifier, no password of a privileged role from the backup,
- *      and no subscription that could use the other cluster's slots.
+ *      no subscription that could use the other cluster's slots, and no foreign server that leads
+ *      to its data.
  *
  * The supervisor then sets the system passwords and flushes the files (task_restore.c).
  *-------------------------------------------------------------------------
@@ -88,6 +89,13 @@ check_libraries(const Settings *source, Error *error)
 					 "the backup is of a Citus node, which would connect to the original nodes");
 }
 
+/* A server without options, as for file_fdw, leads to no other host.  -2 marks an invalid database. */
+static const char foreign_servers_sql[] =
+	"SELECT datname, statement FROM pg_database, (VALUES "
+	"('UPDATE pg_catalog.pg_foreign_server SET srvoptions = ''{host=/nonexistent}'' "
+	"WHERE srvoptions IS NOT NULL'), ('UPDATE pg_catalog.pg_user_mapping SET umoptions = NULL')"
+	") statements(statement) WHERE datallowconn AND datconnlimit <> -2";
+
 /* Invariant (3).  Without a slot name, DROP SUBSCRIPTION does not connect to the publisher. */
 static bool
 recover(Recovery *recovery, const Settings *source, Error *error)
@@ -101,6 +109,7 @@ recover(Recovery *recovery, const Settings *source, Error *error)
 						 "UPDATE pg_subscription SET subenabled = false, subslotname = NULL, "
 						 "subconninfo = 'host=/nonexistent'",
 						 NULL, error) &&
+		scratch_run_in_databases(conn, foreign_servers_sql, error) &&
 		local_server_run(conn, "DROP ROLE IF EXISTS " ROTATION_TEMPORARY_ROLE, NULL, error) &&
 		local_server_run(conn,
 						 "UPDATE pg_authid SET rolpassword = NULL WHERE rolreplication OR "

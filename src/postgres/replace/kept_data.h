@@ -24,6 +24,9 @@
 #define RESTORE_NOTE_SUFFIX	 ".patroni-restore"
 
 /* The directory of the copies of diverged WAL, and the names of those in it. */
+/* An empty file in a copy of diverged WAL that is known to have no commits. */
+#define KEPT_WAL_NO_COMMITS "no_commits"
+
 #define KEPT_WAL_SUFFIX	 ".diverged-wal"
 #define KEPT_WAL_PATTERN "2???????T??????Z_timeline*_*-*[0-9A-F]"
 

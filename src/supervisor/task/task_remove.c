@@ -250,7 +250,7 @@ copy_first(Removal *removal, bool keeps_old)
 	if (keeps_old)
 	{
 		task_report("NIt may contain commits that no other member has. When it is no longer "
-					"needed, run on this node: patroni_ctl discard");
+					"needed, run on this node: patroni_ctl discard --accept-data-loss");
 		task_report("L2 keeping the old data directory as \"%s" KEPT_DATA_SUFFIX "\": %s", dir,
 					removal->unsaved.message);
 	}
