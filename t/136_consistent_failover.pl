@@ -241,6 +241,10 @@ ask($blocker, 'SELECT pg_advisory_lock(1)');
 ask($blocker, $_) for 'BEGIN', 'LOCK numbered';
 ask($in_block, $_) for 'BEGIN', 'DECLARE c CURSOR FOR SELECT 1';
 $large->begin_work;
+my ($dump, $locker, $late) = map { session() } 1 .. 3;
+ask($_, 'BEGIN ISOLATION LEVEL REPEATABLE READ') for $dump, $locker, $late;
+ask($dump, 'SELECT 1');
+ask($locker, 'SELECT pg_advisory_lock(2), pg_advisory_lock_shared(3, 4)');
 my $descriptor = $large->pg_lo_open(4711, $large->{pg_INV_READ});
 $request = start($running, q{DO $$ BEGIN PERFORM FROM numbered; PERFORM count_rows(); END $$});
 waits($request, 'relation') or die 'the query does not wait';
@@ -252,12 +256,35 @@ is(finish($request), 'done', 'and a running statement continues');
 like(ask(session(), $_), $refused, "refused: $_")
   for 'SELECT 1', 'INSERT INTO t VALUES (1) ON CONFLICT DO NOTHING', 'DO $$ BEGIN END $$', 'EXPLAIN SELECT 1', 'COPY t TO STDOUT';
 like(ask($blocker, 'SELECT count(*) FROM pg_locks WHERE objid = ?', 1), $refused, 'refused: the test of an advisory lock');
-like(ask($in_block, 'FETCH c'), $refused, 'refused: FETCH');
+is(ask($in_block, 'FETCH c'), 1, 'a cursor continues');
+like(ask($in_block, 'SELECT 1'), $refused, '... but its transaction gets no new snapshot');
+is(ask($dump, 'SELECT count(*) > ? FROM t', 0), 1, 'a snapshot from under the lease can be read');
+ok(defined $dump->pg_lo_open(4711, $dump->{pg_INV_READ}), '... with its large objects');
+like(ask($dump, 'SELECT * FROM t FOR UPDATE'), $refused, '... but not locked');
+ask($dump, $_) for 'ROLLBACK', 'BEGIN ISOLATION LEVEL REPEATABLE READ';
+like(ask($dump, 'SELECT 1'), $refused, 'refused: the next transaction of that session');
+like(ask($late, 'SELECT 1'), $refused, 'refused: a transaction that had no snapshot yet');
+like(ask($locker, 'SELECT 1'), $refused, 'refused: an old snapshot in a session that holds advisory locks');
+ask($locker, 'ROLLBACK');
+like(ask($locker, 'SELECT pg_advisory_unlock(count(*)) FROM t'), $refused, 'refused: a release that reads');
+is(ask($locker, 'SELECT pg_advisory_unlock(?), pg_advisory_unlock_shared(3, 4)', 2), 1, 'advisory locks can be released');
+is($node->safe_psql('postgres', "SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND pid = $locker->{pg_pid}"), 0, '... and are gone');
 ok(!defined $large->pg_lo_read($descriptor, my $bytes, 5), 'refused: reading a large object');
 is(ask(session(), 'SHOW transaction_read_only'), 'on', 'a driver learns that it has to move on');
 is(ask(session(), 'DISCARD ALL'), 'done', 'a pool can reset its session');
 is(ask(session($_), 'SELECT 1'), 1, "the role $_ gets an answer") for qw(monitor replicator);
 is($node->safe_psql('postgres', 'SELECT 1'), 1, 'and so does a superuser');
+
+if ($idle->{pg_server_version} >= 170000)
+{
+	lease('never');
+	$node->safe_psql('postgres', q{CREATE FUNCTION admit() RETURNS event_trigger LANGUAGE plpgsql AS 'BEGIN PERFORM abs(id) FROM t; END';
+		CREATE EVENT TRIGGER admit ON login EXECUTE FUNCTION admit()});
+	$node->wait_for_catchup($standby);
+	lease('open_for', 1);
+	usleep(2000);
+	is(ask(session(), 'SHOW transaction_read_only'), 'on', 'a login trigger does not keep a driver from moving on');
+}
 
 $standby->append_conf('postgresql.conf', 'patroni.consistent_failover = on');
 $standby->restart;

@@ -13,7 +13,10 @@
  *  (1) An application's statement starts only if the fence was open after its request arrived.
  *      No other primary existed then, so it cannot miss a commit or a lock from before its request.
  *  (2) The backend itself reads the clock, so this needs neither the worker nor the supervisor.
- *  (3) What a running statement executes in turn is not refused here.
+ *  (3) What a running statement executes in turn is not refused here, nor is a login trigger.
+ *  (4) Only what could be wrong is refused: not the release of advisory locks, and not a read of a
+ *      snapshot from under the lease.  A session that holds an advisory lock, or has written, may
+ *      take any answer for a confirmation of its locks.
  *-------------------------------------------------------------------------
  */
 #include "postgres.h"
@@ -25,14 +28,18 @@
 #include "access/xact.h"
 #include "access/xlog.h"
 #include "catalog/pg_authid.h"
+#include "optimizer/optimizer.h"
 #include "tcop/pquery.h"
 #include "tcop/tcopprot.h"
 #include "utils/acl.h"
+#include "utils/fmgroids.h"
+#include "utils/snapmgr.h"
 
 #include "base/clock.h"
 #include "backend/exposure.h"
 #include "backend/fence.h"
 #include "backend/fence_shared.h"
+#include "backend/held_locks.h"
 #include "backend/isolation.h"
 #include "backend/shared.h"
 #include "backend/synchronous.h"
@@ -47,6 +54,9 @@ bool consistency_is_enabled;
 
 /* The start of the last request that was admitted.  PostgresMain() sets it for each message. */
 static TimestampTz admitted_request;
+
+/* This transaction has one snapshot for all statements, and the fence was open after it was taken. */
+static bool has_admitted_snapshot;
 
 /* Define the setting; for _PG_init() in the postmaster. */
 void
@@ -95,11 +105,81 @@ hold(void)
 static pg_noinline void
 admit_while_closed(bool writes)
 {
-	if (RecoveryInProgress() || !is_application())
+	if (!is_application())
 		return;
 	if (!writes || IsTransactionBlock())
 		hold();
 	fence_refuse("start a statement");
+}
+
+/* The fence of a standby is always closed. */
+static bool
+is_fenced_primary(void)
+{
+	return fence_is_closed() && !RecoveryInProgress();
+}
+
+static bool
+holds_no_lock_to_confirm(void)
+{
+	return !TransactionIdIsValid(GetTopTransactionIdIfAny()) && held_locks(LOCKTAG_ADVISORY) == NIL;
+}
+
+static bool
+is_unlock(const Node *expression)
+{
+	static const Oid functions[] = {
+		F_PG_ADVISORY_UNLOCK_INT8,		  F_PG_ADVISORY_UNLOCK_INT4_INT4,
+		F_PG_ADVISORY_UNLOCK_SHARED_INT8, F_PG_ADVISORY_UNLOCK_SHARED_INT4_INT4,
+		F_PG_ADVISORY_UNLOCK_ALL,
+	};
+	const FuncExpr *call = (const FuncExpr *) expression;
+
+	for (size_t i = 0; IsA(expression, FuncExpr) && i < lengthof(functions); i++)
+		if (call->funcid == functions[i])
+			return !contain_volatile_functions((Node *) call->args);
+	return false;
+}
+
+/* Is it a SELECT without FROM, WHERE or subqueries that does nothing but release advisory locks? */
+static bool
+only_unlocks(const PlannedStmt *statement)
+{
+	const Plan *plan = statement->planTree;
+	ListCell *cell;
+
+	if (!IsA(plan, Result) || plan->lefttree != NULL || statement->subplans != NIL ||
+		((const Result *) plan)->resconstantqual != NULL || plan->targetlist == NIL)
+		return false;
+	foreach (cell, plan->targetlist)
+		if (!is_unlock((const Node *) lfirst_node(TargetEntry, cell)->expr))
+			return false;
+	return true;
+}
+
+/* A request has been admitted.  That covers the snapshot which its transaction already has. */
+static void
+note_admitted(bool was_open)
+{
+	admitted_request = GetCurrentStatementStartTimestamp();
+	has_admitted_snapshot |= was_open && IsolationUsesXactSnapshot() && FirstSnapshotSet;
+}
+
+/*
+ * A client has been authenticated.  An error in its login trigger would keep it from trying its next
+ * host, so the login counts as a request that was admitted.  InitPostgres() has set its start.
+ */
+void
+consistency_admit_login(void)
+{
+	admitted_request = GetCurrentStatementStartTimestamp();
+}
+
+/* A transaction has ended.  Never fails. */
+void
+consistency_end_transaction(void)
+{
+	has_admitted_snapshot = false;
 }
 
 /*
@@ -112,13 +192,24 @@ admit_while_closed(bool writes)
 void
 consistency_start_query(const QueryDesc *query)
 {
-	TimestampTz request = GetCurrentStatementStartTimestamp();
+	bool is_exempt = false;
 
-	if (request == admitted_request && query->sourceText != debug_query_string)
+	if (GetCurrentStatementStartTimestamp() == admitted_request &&
+		query->sourceText != debug_query_string)
 		return;
-	if (unlikely(fence_is_closed()) && (ActivePortal == NULL || ActivePortal->queryDesc == NULL))
-		admit_while_closed(query->operation != CMD_SELECT);
-	admitted_request = request;
+	if (unlikely(is_fenced_primary()))
+	{
+		const PlannedStmt *plan = query->plannedstmt;
+		bool writes = query->operation != CMD_SELECT;
+
+		is_exempt = (ActivePortal != NULL && ActivePortal->queryDesc != NULL) ||
+					only_unlocks(plan) ||
+					(has_admitted_snapshot && !writes && !plan->hasModifyingCTE &&
+					 plan->rowMarks == NIL && holds_no_lock_to_confirm());
+		if (!is_exempt)
+			admit_while_closed(writes);
+	}
+	note_admitted(!is_exempt);
 }
 
 /* These reveal no data.  Drivers use them to find the primary, and pools to reset a session. */
@@ -135,11 +226,21 @@ concerns_only_session(const Node *statement)
 void
 consistency_start_utility(Node *statement, ProcessUtilityContext context)
 {
+	bool is_exempt = false;
+
 	if (context != PROCESS_UTILITY_TOPLEVEL || concerns_only_session(statement))
 		return;
-	if (unlikely(fence_is_closed()))
-		admit_while_closed(statement_writes(statement));
-	admitted_request = GetCurrentStatementStartTimestamp();
+	if (unlikely(is_fenced_primary()))
+	{
+		bool writes = statement_writes(statement);
+
+		/* the DECLARE of a cursor has been admitted */
+		is_exempt = (has_admitted_snapshot || IsA(statement, FetchStmt)) && !writes &&
+					holds_no_lock_to_confirm();
+		if (!is_exempt)
+			admit_while_closed(writes);
+	}
+	note_admitted(!is_exempt);
 }
 
 /* The same for a FunctionCall message, with which clients read large objects. */
@@ -150,7 +251,7 @@ consistency_start_function_call(void)
 
 	if (request == admitted_request || !IsNormalProcessingMode())
 		return;
-	if (fence_is_closed())
+	if (is_fenced_primary() && !(has_admitted_snapshot && holds_no_lock_to_confirm()))
 		admit_while_closed(false);
 	admitted_request = request;
 }

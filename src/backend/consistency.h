@@ -19,5 +19,7 @@ extern void consistency_define(void);
 extern void consistency_start_query(const QueryDesc *query);
 extern void consistency_start_utility(Node *statement, ProcessUtilityContext context);
 extern void consistency_start_function_call(void);
+extern void consistency_admit_login(void);
+extern void consistency_end_transaction(void);
 
 #endif /* PATRONI_BACKEND_CONSISTENCY_H */

@@ -875,6 +875,7 @@ forget_transaction(bool is_committed)
 		citus_end_transaction();
 	is_promise_pending = has_promised = is_committing_anyway = has_write_query = false;
 	sequence_use = SEQUENCES_UNUSED;
+	consistency_end_transaction();
 	refuse_transaction_is_over(is_committed);
 	synchronous_end(is_committed);
 }
@@ -1103,6 +1104,7 @@ fence_authentication(Port *port, int status)
 	if (status != STATUS_OK)
 		return;
 	exposure_refuse_client(port);
+	consistency_admit_login();
 	disconnect_allow();
 	if (am_walsender)
 		slot_commands_begin();

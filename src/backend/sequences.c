@@ -27,6 +27,8 @@
 #include "utils/lsyscache.h"
 #include "utils/rel.h"
 
+#include "backend/held_locks.h"
+
 SequenceUse sequence_use;
 
 /* An expression with nextval() is being prepared for a client's statement.  Cannot fail. */
@@ -65,33 +67,6 @@ lsn_of_relation(Oid relation_id)
 	return lsn;
 }
 
-/* The relations that this process has locked in the shared table, as LockReleaseAll() finds them. */
-static List *
-relations_in_lock_table(void)
-{
-	List *relations = NIL;
-
-	for (int partition = 0; partition < NUM_LOCK_PARTITIONS; partition++)
-	{
-		const CompatLockLink *head = COMPAT_PROC_LOCKS(partition);
-
-		if (head->next == head)
-			continue;
-		LWLockAcquire(LockHashPartitionLockByIndex(partition), LW_SHARED);
-		for (const CompatLockLink *link = head->next; link != head; link = link->next)
-		{
-			const PROCLOCK *held =
-				(const PROCLOCK *) ((const char *) link - offsetof(PROCLOCK, procLink));
-			const LOCKTAG *tag = &held->tag.myLock->tag;
-
-			if (tag->locktag_type == LOCKTAG_RELATION)
-				relations = lappend_oid(relations, tag->locktag_field2);
-		}
-		LWLockRelease(LockHashPartitionLockByIndex(partition));
-	}
-	return relations;
-}
-
 /*
  * The end of the WAL on which the sequence values of this transaction rest; invalid if there is
  * none.  Needs a transaction in progress, and can raise an error.
@@ -102,7 +77,7 @@ relations_in_lock_table(void)
 XLogRecPtr
 sequences_lsn(void)
 {
-	List *relations = relations_in_lock_table();
+	List *relations = held_locks(LOCKTAG_RELATION);
 	XLogRecPtr newest = InvalidXLogRecPtr;
 	ListCell *cell;
 

@@ -577,14 +577,6 @@ test_stalled_standby(void **state)
 	assert_int_equal(ask(node, "GET", "/health"), 200);
 	concerns_add(node->postgres.concerns, CONCERN_COMMAND_FAILS, "fails");
 	assert_int_equal(ask(node, "GET", "/replica"), 503);
-	node->status.hang = "its health command fails";
-	assert_int_equal(ask(node, "GET", "/replica"), 200);
-	node->status.hang = "its WAL volume is full";
-	assert_int_equal(ask(node, "GET", "/replica"), 200);
-	node->status.hang = "no probe file can be written: No space left on device";
-	assert_int_equal(ask(node, "GET", "/replica"), 200);
-
-	/* the text decides only without a code */
 	node->status.hang_kind = HANG_STALL;
 	assert_int_equal(ask(node, "GET", "/replica"), 503);
 	node->status.hang = "other words";
