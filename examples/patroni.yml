@@ -12,7 +12,6 @@ restapi:
   authentication:                     # asked for by everything that changes something
     username: admin
     password: CHANGE_ME_REST          # placeholder; any password can also be "password_file: PATH"
-#  protect_config: true               # reading the configuration needs that password, too
 #  certfile: /etc/patroni_bgw/node.crt  # HTTPS
 #  keyfile: /etc/patroni_bgw/node.key
 #  plain_http_checks: true            # with HTTPS, health checks and metrics also answer plain HTTP

@@ -240,14 +240,14 @@ $browser->evaluate('fetch(arguments[0], { method: "POST", mode: "no-cors" }).the
 is($one->postmaster_pid, $pid, 'a page of another site restarts nothing');
 
 my $certificate = PatroniCluster::make_certificate("$cluster->{base}/rest");
-$one->{config}{restapi} = { %{ $one->{config}{restapi} }, authentication => $authentication, protect_config => JSON::PP::true,
+$one->{config}{restapi} = { %{ $one->{config}{restapi} }, authentication => $authentication,
 	certfile => "$certificate.crt", keyfile => "$certificate.key", cafile => "$certificate.crt" };
 $one->reconfigure;
 $cluster->wait_for('HTTPS', sub { $one->rest_over_tls('/overview')->{json}{restricted} });
 $browser->visit(url($one) =~ s/^http/https/r);
 verdict_is('degraded', 'over HTTPS, without a login');
 $browser->click('#events-title');
-shows('#events', qr/until you log in/, 'restapi.protect_config hides the events');
+shows('#events', qr/until you log in/, 'the events need a login');
 open_dialog('login');
 $browser->press("operator\twrong\n");
 shows('#result', qr/wrong user or password/, 'a wrong password is reported');

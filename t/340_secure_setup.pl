@@ -114,7 +114,7 @@ sub http_status { my (@words) = @_; return $cluster->run_on(undef, qw(curl -s --
 
 is(http_status("https://$_->{host}:8008/cluster"), '0 200 ', "HTTPS of $_->{name} is verified by the CA") for @three;
 is(http_status("http://$two->{host}:8008/liveness"), '0 200 ', 'health checks answer plain HTTP');
-is(http_status("https://$two->{host}:8008/config"), '0 401 ', 'the configuration needs the password');
+is(http_status("https://$two->{host}:8008/config"), '0 200 ', 'the masked configuration needs no password');
 
 # --- renewal ---
 

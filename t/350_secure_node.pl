@@ -14,7 +14,7 @@ my $cluster = PatroniCluster->new('secure', members => 2, dcs => { LONG_LEASE },
 	my $base = $node->{cluster}{base};
 
 	$certificate //= PatroniCluster::make_certificate("$base/node");
-	$config->{restapi} = { %{ $config->{restapi} }, plain_http_checks => 'on', protect_config => 'on',
+	$config->{restapi} = { %{ $config->{restapi} }, plain_http_checks => 'on',
 		certfile => "$certificate.crt", keyfile => "$certificate.key", cafile => "$certificate.crt",
 		authentication => { username => 'admin', password_file => '$CREDENTIALS_DIRECTORY/rest' } };
 	PatroniCluster::spew("$base/rest", "first-rest-secret\n");
@@ -56,7 +56,7 @@ ctl_ok(qr/Configuration changed/, 'edit-config', '--force', '--pg', 'archive_com
 $cluster->wait_for('a restart is pending', sub {
 	2 == grep { $one->rest($_, auth => 'admin:first-rest-secret')->{content} =~ /hunter2/ } qw(/patroni /cluster) });
 like($one->rest($_, auth => 'admin:first-rest-secret')->{content}, qr/true hunter2/, "$_ with the password") for qw(/config /overview);
-is($one->rest('/config')->{status}, 401, '/config needs the password');
+is($one->rest('/config')->{json}{postgresql}{parameters}{archive_command}, '***', '/config without it is masked');
 like($one->rest($_)->{content}, qr/\A(?!.*hunter2).*$one->{name}/s, "$_ without it has no configuration")
   for qw(/ /patroni /cluster /overview /metrics);
 $cluster->is_soon(sub { join ' ', map { plain(@$_)->{status} } [ $one, '/primary' ], [ $two, '/primary' ], [ $two, '/replica' ], [ $two, '/metrics' ] },

@@ -22,7 +22,7 @@ sub configure
 }
 
 sub metrics_of { my (@nodes) = @_; return map { $_->rest('/metrics')->{content} } @nodes; }
-sub health_of { my ($node) = @_; return $node->rest('/overview')->{json}{health} // {}; }
+sub health_of { my ($node) = @_; return $node->rest('/overview', auth => 'operator:rest')->{json}{health} // {}; }
 
 # The alerts after 45 minutes in the state in which all these members have this value of patroni_cluster_health.
 sub alerts_at
@@ -110,10 +110,7 @@ $cluster->stop_etcd;
 $one->reload;
 $cluster->soon('without the DCS, the verdict has the concern of another member', qr/dcs_unreachable.* node1:health_command_fails/,
 	sub { join ' ', map { $_->{member} ? "$_->{member}:$_->{code}" : $_->{code} } @{ health_of($two)->{reasons} // [] } });
-$two->{config}{restapi}{protect_config} = JSON::PP::true;
-$two->write_config;
-$two->reload;
-my $public = $cluster->wait_for('the configuration is protected', sub { my $page = $two->rest('/overview'); $page->{json}{restricted} && $page->{content} });
+my $public = $two->rest('/overview')->{content};
 ok($public =~ /"health_command_fails"/ && $public !~ /has a failing health command/, 'a client without a login gets only its code and meaning');
 $_->kill9 for $one, $two;
 

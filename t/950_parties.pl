@@ -149,7 +149,9 @@ is($node->sql('SET SESSION AUTHORIZATION watcher; SELECT count(*) FROM patroni.m
 my $toggle = 'SELECT patroni.pause(); SELECT patroni.resume()';
 $node->sql('CREATE ROLE oncall; GRANT USAGE ON SCHEMA patroni TO oncall; GRANT EXECUTE ON FUNCTION patroni.pause, patroni.resume TO oncall');
 is($node->sql("SET SESSION AUTHORIZATION oncall; $toggle"), qq({"pause": true}\n{}), 'the right to pause does not reveal the configuration');
-like($node->sql("GRANT pg_monitor TO oncall; SET SESSION AUTHORIZATION oncall; $toggle"), qr/"ttl".*\n.*"ttl"/, 'a role that may read it gets it');
+is($node->sql("GRANT pg_monitor TO oncall; SET SESSION AUTHORIZATION oncall; $toggle"), qq({"pause": true}\n{}), 'nor does pg_monitor');
+like($node->sql("GRANT EXECUTE ON FUNCTION patroni.edit_config TO oncall; SET SESSION AUTHORIZATION oncall; $toggle"), qr/"ttl".*\n.*"ttl"/,
+	'a role that may change it gets it');
 my $readable = $node->sql('SET SESSION AUTHORIZATION watcher; TABLE pg_settings;' . join '', map { "SELECT patroni.$_();" } qw(config explain settings snapshot status));
 my %logins = (%{ $node->{config}{postgresql}{authentication} }, restapi => $node->{config}{restapi}{authentication});
 is(index($readable =~ s/\W//gr, $logins{$_}{password} =~ s/\W//gr), -1, "... but not the password of $_") for sort keys %logins;

@@ -7,7 +7,8 @@
  * and waits for its answer.  Neither writes to the database, so all of it
  * works on standbys.
  *
- * Who may call what is said in the extension script alone.
+ * Who may call what is said in the extension script alone.  Only a role that
+ * may change the configuration sees the values that can hold a secret.
  *-------------------------------------------------------------------------
  */
 #include "postgres.h"
@@ -153,6 +154,61 @@ add_time(StringInfo json, const char *name, TimestampTz value)
 /* --- reading --- */
 
 /*
+ * May the current role call edit_config(), in the schema of the calling function?  That returns
+ * the whole configuration.  A member of pg_monitor may not.
+ */
+bool
+may_see_secrets(FunctionCallInfo fcinfo)
+{
+	const Oid argument = JSONBOID;
+	Oid schema = get_func_namespace(fcinfo->flinfo->fn_oid);
+	Oid function =
+		GetSysCacheOid3(PROCNAMEARGSNSP, Anum_pg_proc_oid, CStringGetDatum("edit_config"),
+						PointerGetDatum(buildoidvector(&argument, 1)), ObjectIdGetDatum(schema));
+
+	return superuser() ||
+		   (OidIsValid(function) &&
+			DatumGetBool(DirectFunctionCall2(has_function_privilege_id, ObjectIdGetDatum(function),
+											 CStringGetTextDatum("EXECUTE"))));
+}
+
+/* If the object has that key, give it the value that it has in "masked", or else null. */
+static Datum
+with_masked(Datum object, const char *key, Jsonb *masked)
+{
+	char *value = json_member(masked, key);
+
+	if (json_member(DatumGetJsonbP(object), key) == NULL)
+		return object;
+	return DirectFunctionCall2(
+		jsonb_concat, object,
+		jsonb_from_text(psprintf("{\"%s\": %s}", key, value != NULL ? value : "null")));
+}
+
+/* The snapshot for the current role.  Its key "masked" is described in node/snapshot.c. */
+static Datum
+visible_snapshot(Datum snapshot, FunctionCallInfo fcinfo)
+{
+	Datum visible = DirectFunctionCall2(jsonb_delete, snapshot, CStringGetTextDatum("masked"));
+	char *text;
+	Jsonb *masked;
+	Datum cluster;
+
+	if (may_see_secrets(fcinfo))
+		return visible;
+	text = json_member(DatumGetJsonbP(snapshot), "masked");
+	masked = DatumGetJsonbP(jsonb_from_text(text != NULL ? text : "{}"));
+	visible = with_masked(visible, "config", masked);
+	text = json_member(DatumGetJsonbP(snapshot), "cluster");
+	if (text == NULL)
+		return visible;
+	cluster = with_masked(with_masked(jsonb_from_text(text), "config", masked), "rolling", masked);
+	text = JsonbToCString(NULL, &DatumGetJsonbP(cluster)->root, 0);
+	return DirectFunctionCall2(jsonb_concat, visible,
+							   jsonb_from_text(psprintf("{\"cluster\": %s}", text)));
+}
+
+/*
  * The latest snapshot, or NULL.  The server accepts connections before the worker has read the
  * cluster's state, so wait for that briefly instead of showing a cluster without members.
  */
@@ -203,11 +259,11 @@ require_snapshot(void)
 	return snapshot;
 }
 
-/* patroni.snapshot(): the worker's document as it is. */
+/* patroni.snapshot(): the worker's document. */
 Datum
 patroni_snapshot(PG_FUNCTION_ARGS)
 {
-	PG_RETURN_JSONB_P(require_snapshot());
+	PG_RETURN_DATUM(visible_snapshot(JsonbPGetDatum(require_snapshot()), fcinfo));
 }
 
 static const char *
@@ -357,7 +413,7 @@ patroni_status(PG_FUNCTION_ARGS)
 
 	require_preload();
 	text = shared_snapshot(&number, &taken_ms);
-	status = jsonb_from_text(text != NULL ? text : "{}");
+	status = visible_snapshot(jsonb_from_text(text != NULL ? text : "{}"), fcinfo);
 	for (int i = 0; i < (int) lengthof(own_views); i++)
 		status = DirectFunctionCall2(jsonb_delete, status, CStringGetTextDatum(own_views[i]));
 	status = DirectFunctionCall2(jsonb_concat, status,
@@ -601,26 +657,12 @@ patroni_failover(PG_FUNCTION_ARGS)
 	return return_text(fcinfo, run_command("failover", &json, timeout_ms));
 }
 
-/* May the current role call patroni.snapshot(), from which patroni.config() reads? */
-static bool
-may_read_config(FunctionCallInfo fcinfo)
-{
-	Oid schema = get_func_namespace(fcinfo->flinfo->fn_oid);
-	Oid function =
-		GetSysCacheOid3(PROCNAMEARGSNSP, Anum_pg_proc_oid, CStringGetDatum("snapshot"),
-						PointerGetDatum(buildoidvector(NULL, 0)), ObjectIdGetDatum(schema));
-
-	return OidIsValid(function) &&
-		   DatumGetBool(DirectFunctionCall2(has_function_privilege_id, ObjectIdGetDatum(function),
-											CStringGetTextDatum("EXECUTE")));
-}
-
 /* The result is the dynamic configuration, which can contain secrets. */
 static Datum
 pause_or_resume(const char *kind, FunctionCallInfo fcinfo)
 {
 	StringInfoData json;
-	bool may_read = may_read_config(fcinfo);
+	bool may_read = may_see_secrets(fcinfo);
 	char *config;
 
 	begin_arguments(&json);

@@ -20,6 +20,7 @@ extern Datum jsonb_from_text(const char *text);
 extern char *json_member(Jsonb *object, const char *name);
 extern void add_name(StringInfo json, const char *name);
 extern Tuplestorestate *begin_rows(FunctionCallInfo fcinfo, TupleDesc *description);
+extern bool may_see_secrets(FunctionCallInfo fcinfo);
 extern void begin_arguments(StringInfo json);
 extern void add_text_argument(StringInfo json, const char *name, FunctionCallInfo fcinfo,
 							  int index);

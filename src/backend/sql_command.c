@@ -130,6 +130,8 @@ patroni_command(PG_FUNCTION_ARGS)
 
 	begin_arguments(&json);
 	timeout_ms = add_arguments(&json, fcinfo);
+	if (strcmp(name, "settings") == 0 && may_see_secrets(fcinfo))
+		appendStringInfoString(&json, ", \"may_see_secrets\": true");
 	if (strcmp(name, "check") == 0 && patroni_shared_memory() != NULL)
 		result = standalone_check_json();
 	if (result == NULL)

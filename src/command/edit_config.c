@@ -20,6 +20,7 @@
 #include <string.h>
 
 #include "cluster/sync_mode.h"
+#include "config/mask.h"
 #include "config/setting_units.h"
 
 #define ATTEMPTS  100 /* each lost one is the success of another client */
@@ -124,7 +125,7 @@ validate(const char *config_json, const char *old_json, Answer *answer)
 	return ok;
 }
 
-/* The patch with units that all members can read; malloc'ed, NULL without memory. */
+/* The patch without masks, and with units that all members can read; malloc'ed, or NULL. */
 static char *
 normalized_text(const json_t *patch, const char *old_json)
 {
@@ -132,6 +133,7 @@ normalized_text(const json_t *patch, const char *old_json)
 	json_t *copy = json_deep_copy(patch);
 	char *text;
 
+	mask_restore(copy, old);
 	dynamic_normalize_units(copy, old);
 	text = json_dumps(copy, JSON_COMPACT);
 	json_decref(copy);
@@ -262,10 +264,13 @@ interrupt(Command *command, const CommandNode *node, Answer *answer)
 static void
 report_event(const Command *command, const CommandNode *node, const Answer *answer)
 {
+	char *masked = mask_text(command->value, mask_config); /* pg_monitor reads the events */
+
 	if (answer->outcome == ANSWER_OK)
-		node->event(node->context, "edit-config", "configuration: ", command->value);
+		node->event(node->context, "edit-config", "configuration: ", masked != NULL ? masked : "");
 	else
 		node->event(node->context, "edit-config", "refused: ", answer->message);
+	free(masked);
 }
 
 const CommandOps edit_config_ops = {

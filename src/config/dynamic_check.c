@@ -19,6 +19,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "config/mask.h"
+
 #define SOURCE "dynamic configuration"
 
 /* In a large map, keys are checked in batches; only those of a batch that fails are checked singly. */
@@ -271,7 +273,12 @@ dynamic_validate(const char *config_json, const char *old_json, ConfigProblems *
 	json_t *config = load(config_json, problems);
 	json_t *old = old_json == NULL ? NULL : json_loads(old_json, 0, NULL);
 	json_t *usable = config == NULL ? NULL : check_all(&check, config, old);
+	char masked[CONFIG_PATH_MAX] = "";
 
+	if (mask_find(config, old, masked, sizeof(masked)))
+		problem_at(problems, true, SOURCE, masked,
+				   "\"" MASK_TEXT "\" only stands for a hidden value; read the configuration with "
+				   "a login, or with \"patroni_ctl show-config\"");
 	if (usable == NULL && problems->n_errors == n_before)
 		problem_at(problems, true, SOURCE, "", "out of memory");
 	json_decref(usable);

@@ -10,6 +10,7 @@
 #include "config/config_internal.h"
 #include "cluster/ascii.h"
 #include "cluster/fields.h"
+#include "config/mask.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -265,6 +266,12 @@ shown_document(const Print *print, const Settings *settings)
 		json_object_del(document, "standby_cluster");
 	shown = without_secrets(print, "", document);
 	json_decref(document);
+	if (print->what->is_masked)
+	{
+		document = shown;
+		shown = mask_config(document);
+		json_decref(document);
+	}
 	return shown;
 }
 

@@ -115,7 +115,6 @@ write_https(FILE *out, const Sample *sample)
 			"  certfile: \"%s\"  # renew with: patroni_ctl renew-certificate\n"
 			"  keyfile: \"%s\"\n"
 			"  plain_http_checks: true  # health checks and metrics also answer plain HTTP\n"
-			"  protect_config: true  # reading the configuration needs the password\n"
 			"\nctl:  # members and patroni_ctl verify the REST API\n"
 			"  cacert: \"%s\"\n"
 			"  certfile: \"%s\"\n"

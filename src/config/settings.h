@@ -359,6 +359,7 @@ typedef struct SettingsPrint
 	const char *dynamic_json;		/* what they were merged from */
 	bool		is_dynamic_from_store;	/* else it is bootstrap.dcs with our defaults */
 	void		(*redact) (const char *text, char *clean, size_t size);
+	bool is_masked; /* also hide all that mask_config() hides */
 } SettingsPrint;
 
 /* As YAML, with the place that each value comes from, and without secrets. */

@@ -12,6 +12,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/redact.h"
+
 /*
  * Add an event.  Its duration is the time since the decision before it, so
  * that "how long did the failover take" can be read from the list.
@@ -22,10 +24,13 @@ events_add(HostEvents *events, int64_t now_ms, int64_t wall_ms, const char *kind
 {
 	const HostEvent *newest = events_get(events, events->count - 1);
 	HostEvent *event;
+	char clean[sizeof(event->reason)];
 
+	/* It may quote what a script has said, and monitoring roles read the events. */
+	redact_text(reason, clean, sizeof(clean));
 	if (newest != NULL && strcmp(newest->kind, kind) == 0 &&
-	    strncmp(newest->rule, rule, sizeof(newest->rule) - 1) == 0 &&
-	    strncmp(newest->reason, reason, sizeof(newest->reason) - 1) == 0)
+		strncmp(newest->rule, rule, sizeof(newest->rule) - 1) == 0 &&
+		strcmp(newest->reason, clean) == 0)
 		return;
 
 	event = &events->items[(events->first + events->count) % HOST_EVENTS];
@@ -38,7 +43,7 @@ events_add(HostEvents *events, int64_t now_ms, int64_t wall_ms, const char *kind
 	event->duration_ms = events->last_decision_ms == 0 ? -1 : now_ms - events->last_decision_ms;
 	snprintf(event->kind, sizeof(event->kind), "%s", kind);
 	snprintf(event->rule, sizeof(event->rule), "%s", rule);
-	snprintf(event->reason, sizeof(event->reason), "%s", reason);
+	snprintf(event->reason, sizeof(event->reason), "%s", clean);
 	if (strcmp(kind, "decision") == 0)
 		events->last_decision_ms = now_ms;
 }

@@ -21,6 +21,9 @@
  * lease_deadline_ms is CLOCK_BOOTTIME; 0 = no lease, -1 = never ends.  Times
  * are ISO 8601 in UTC, null when unknown; duration_ms is null when unknown.
  *
+ * The texts for shared memory also have "masked": {"config", "rolling"}.  A backend
+ * shows these in place of the originals to a role that may not see secrets.
+ *
  * snapshot_complete() leaves nothing out.  host_snapshot() is the fallback for
  * a fixed amount of shared memory: it drops the oldest entries of lists until
  * the text is shorter than SNAPSHOT_TEXT_MAX.
@@ -36,6 +39,7 @@
 #include "base/version.h"
 #include "cluster/cluster_internal.h"
 #include "cluster/verdict_limits.h"
+#include "config/mask.h"
 #include "node/host_internal.h"
 
 #define SNAPSHOT_TEXT_MAX    (512 * 1024) /* SNAPSHOT_MAX of the shared memory */
@@ -351,7 +355,8 @@ print_bounded(json_t *document)
 		free(text);
 		/* The cluster repeats the history and the configuration: those go first. */
 		if (json_object_del(json_object_get(document, "cluster"), "history") == 0 ||
-		    json_object_del(json_object_get(document, "cluster"), "config") == 0)
+			json_object_del(json_object_get(document, "cluster"), "config") == 0 ||
+			json_object_del(json_object_get(document, "masked"), "config") == 0)
 			continue;
 		for (int i = 0; i < 4 && !is_shorter; i++)
 			is_shorter = halve(lists[i]);
@@ -486,12 +491,14 @@ refresh_cache(SnapshotCache *cache, const ClusterView *view)
 	uint64_t config_version = view == NULL ? 0 : view->config_seen;
 	uint64_t history_version = view == NULL ? 0 : view->history_seen;
 
-	if (cache->config == NULL || cache->roles == NULL || cache->config_version != config_version)
+	if (cache->config == NULL || cache->masked_config == NULL || cache->roles == NULL ||
+		cache->config_version != config_version)
 	{
 		json_t *config = config_to_json(view);
 
 		free(cache->roles);
 		cache->roles = roles_of(config);
+		cache_text(&cache->masked_config, mask_config(config));
 		cache_text(&cache->config, config);
 		cache->config_version = config_version;
 	}
@@ -503,7 +510,15 @@ refresh_cache(SnapshotCache *cache, const ClusterView *view)
 		           view == NULL ? json_array() : history_to_json(view->history, view->n_history));
 		cache->history_version = history_version;
 	}
-	return cache->config != NULL && cache->history != NULL && cache->cluster_history != NULL;
+	return cache->config != NULL && cache->masked_config != NULL && cache->history != NULL &&
+		   cache->cluster_history != NULL;
+}
+
+/* The record of the operation in a document, without secrets; a new reference, or NULL. */
+static json_t *
+masked_rolling(const json_t *document)
+{
+	return mask_operation(json_object_get(json_object_get(document, "cluster"), "rolling"));
 }
 
 /*
@@ -517,6 +532,7 @@ snapshot_complete(const Host *host, int64_t now_ms, SnapshotCache *cache)
 	json_t *document;
 	char *cluster;
 	char *rest;
+	char *rolling = NULL;
 	char *text = NULL;
 	int length = -1;
 
@@ -524,17 +540,20 @@ snapshot_complete(const Host *host, int64_t now_ms, SnapshotCache *cache)
 		return NULL;
 	document = changing_parts(host, now_ms, cache->roles);
 	cluster = json_dumps(json_object_get(document, "cluster"), JSON_COMPACT | JSON_EMBED);
+	cache_text(&rolling, masked_rolling(document));
 	json_object_del(document, "cluster");
 	rest = json_dumps(document, JSON_COMPACT | JSON_EMBED);
 	json_decref(document);
 	if (rest != NULL && cluster != NULL)
 		length = asprintf(&text,
-		                  "{%s,\"cluster\":{%s,\"config\":%s,\"history\":%s},\"config\":%s,\"history\":%s}",
-		                  rest, cluster, cache->config, cache->cluster_history, cache->config,
-		                  cache->history);
+						  "{%s,\"cluster\":{%s,\"config\":%s,\"history\":%s},\"config\":%s,"
+						  "\"history\":%s,\"masked\":{\"config\":%s,\"rolling\":%s}}",
+						  rest, cluster, cache->config, cache->cluster_history, cache->config,
+						  cache->history, cache->masked_config, rolling != NULL ? rolling : "null");
 	else if (rest != NULL)
 		length = asprintf(&text, "{%s,\"cluster\":null,\"config\":%s,\"history\":%s}", rest,
 		                  cache->config, cache->history);
+	free(rolling);
 	free(cluster);
 	free(rest);
 	return length < 0 ? NULL : text;
@@ -556,6 +575,10 @@ host_snapshot(const Host *host, int64_t now_ms)
 		json_object_del(json_object_get(document, "cluster"), "config");
 		json_object_set_new(document, "config", json_null());
 	}
+	json_object_set_new(document, "masked",
+						json_pack("{s:o*, s:o*}", "config",
+								  mask_config(json_object_get(document, "config")), "rolling",
+								  masked_rolling(document)));
 	text = print_bounded(document);
 	json_decref(document);
 	return text;

@@ -17,6 +17,7 @@
 typedef struct SnapshotCache
 {
 	char *config;			 /* owned; NULL: not built yet */
+	char *masked_config;	 /* owned; the same without secrets */
 	char *roles;			 /* owned; its keys that decide the names of the roles */
 	uint64_t config_version; /* of the DCS key that it was built from */
 	char *history;			 /* owned; NULL: not built yet */

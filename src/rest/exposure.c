@@ -2,13 +2,14 @@
  *
  * exposure.c
  *      What a client gets without TLS (restapi.plain_http_checks) and without
- *      credentials (restapi.protect_config).
+ *      a login.
  *
  * Invariants:
  *  (1) On a port with TLS, a plain request gets only a health check or the
  *      metrics.  Its credentials are never examined.
- *  (2) With restapi.protect_config, only a client that may change the
- *      configuration can read it.
+ *  (2) Only a client that may change the configuration sees the values that
+ *      can hold a secret.
+ *  (3) Where a login is possible, the details of /overview need one, too.
  *-------------------------------------------------------------------------
  */
 #include <stdio.h>
@@ -19,6 +20,7 @@
 #include "cluster/text.h"
 #include "cluster/verdict.h"
 #include "cluster/verdict_checks.h"
+#include "config/mask.h"
 #include "rest/rest_internal.h"
 
 /* It has the old and the new values of parameters. */
@@ -46,26 +48,32 @@ exposure_refuse_plain(Connection *connection, const Settings *settings,
 				"this request requires HTTPS: plain HTTP serves only health checks and /metrics\n");
 }
 
+/* Mask the old and new values of the parameters that wait for a restart, at any depth. */
 static void
-remove_key_everywhere(json_t *value, const char *key)
+mask_restart_reasons(json_t *value)
 {
+	json_t *reasons = json_object_get(value, RESTART_REASON);
 	const char *name;
 	json_t *item;
 	size_t i;
 
-	json_object_del(value, key);
+	json_object_foreach(reasons, name, item)
+	{
+		json_object_iter_set_new(reasons, json_object_key_to_iter(name),
+								 mask_parameter(name, item));
+	}
 	json_object_foreach(value, name, item)
 	{
-		remove_key_everywhere(item, key);
+		mask_restart_reasons(item);
 	}
 	json_array_foreach(value, i, item)
 	{
-		remove_key_everywhere(item, key);
+		mask_restart_reasons(item);
 	}
 }
 
 /*
- * The JSON text of /patroni or /cluster without values of parameters.  Takes
+ * The JSON text of /patroni or /cluster with masked parameters.  Takes
  * "text" over and returns a malloc'ed one; NULL if "text" is NULL or there is
  * no memory.
  */
@@ -78,7 +86,7 @@ exposure_public_text(char *text)
 		return text;
 	document = json_loads(text, 0, NULL);
 	free(text);
-	remove_key_everywhere(document, RESTART_REASON);
+	mask_restart_reasons(document);
 	text = json_dumps(document, JSON_ENSURE_ASCII);
 	json_decref(document);
 	return text;
@@ -164,9 +172,27 @@ hide_concerns(const json_t *findings)
 	}
 }
 
+/* Replace the value of a key with its mask; it is removed if there is no memory for that. */
+static void
+mask_key(json_t *object, const char *key, json_t *(*mask)(const json_t *) )
+{
+	if (json_object_set_new(object, key, mask(json_object_get(object, key))) != 0)
+		json_object_del(object, key);
+}
+
+/* Mask the values that can hold a secret in the document of /overview, which is changed. */
+void
+exposure_mask_overview(json_t *overview)
+{
+	mask_key(overview, "config", mask_config);
+	mask_key(json_object_get(overview, "cluster"), "config", mask_config);
+	mask_key(json_object_get(overview, "cluster"), "rolling", mask_operation);
+	mask_restart_reasons(overview);
+}
+
 /*
- * Remove the configuration from the document of /overview.  That includes the
- * slots, and the events, which quote settings and the output of scripts.
+ * Remove the details from the document of /overview: the names in findings, the
+ * slots, and the events.  Call exposure_mask_overview() first.
  */
 void
 exposure_restrict_overview(json_t *overview)
@@ -184,10 +210,9 @@ exposure_restrict_overview(json_t *overview)
 	verdict_summarize(health);
 	json_object_del(json_object_get(health, "checks"), "expiries");
 	json_object_del(overview, "certificates");
-	remove_key_everywhere(overview, RESTART_REASON);
-	remove_key_everywhere(overview, "config");
+	json_object_del(json_object_get(overview, "cluster"), "rolling");
 	json_object_del(json_object_get(overview, "operation"), "message");
 	json_object_del(json_object_get(overview, "backup"), "repository");
-	json_object_update_new(overview, json_pack("{s:n, s:[], s:[], s:b}", "config", "events",
-											   "slots", "restricted", 1));
+	json_object_update_new(overview,
+						   json_pack("{s:[], s:[], s:b}", "events", "slots", "restricted", 1));
 }

@@ -72,7 +72,7 @@ may_be_stalled(const RestStatus *status)
 		   (status->postgres != NULL && concerns_have(status->postgres->concerns, CONCERN_SLOW));
 }
 
-/* The JSON text, without values of parameters; malloc'ed, or NULL when out of memory. */
+/* The JSON text, with masked parameters; malloc'ed, or NULL when out of memory. */
 char *
 node_document(const RestFacts *facts, bool hides_config)
 {

@@ -21,7 +21,7 @@ const CAUSES = {
 	dcs_outage: 'DCS outage',
 };
 
-const RESTRICTED = 'Hidden by restapi.protect_config until you log in.';
+const RESTRICTED = 'Hidden until you log in.';
 
 const OPERATIONS = { restart: 'Rolling restart', stop: 'Stop of the cluster', start: 'Start of the cluster', upgrade: 'Major upgrade' };
 

@@ -15,8 +15,8 @@
  *  (2) rest_stop() may come while statuses and results are awaited; those
  *      that come later are ignored.
  *  (3) No call reaches the supervisor that access_code() did not allow.
- *  (4) Over plain HTTP on a port with TLS, only checks are served, and with
- *      restapi.protect_config the configuration needs credentials: exposure.c.
+ *  (4) Over plain HTTP on a port with TLS, only checks are served, and values
+ *      that can hold a secret need a login: exposure.c.
  *-------------------------------------------------------------------------
  */
 #include "rest/rest.h"
@@ -27,7 +27,9 @@
 
 #include "base/clock.h"
 #include "command/ready.h"
+#include "config/mask.h"
 #include "node/heartbeat_link.h"
+#include "rest/access.h"
 #include "rest/node_document.h"
 #include "rest/page.h"
 #include "rest/rest_internal.h"
@@ -97,7 +99,7 @@ typedef struct Pending
 	Connection *connection; /* NULL: the client is gone */
 	ServerRequest request;
 	Route route;
-	bool hides_config; /* the client may not read the configuration */
+	bool hides_config; /* the client may not see the secrets of the configuration */
 	RestCall call; /* when it changes something */
 	BodyKind body;
 } Pending;
@@ -248,10 +250,21 @@ find_route(const Rest *rest, const ServerRequest *request)
 	return ROUTE_HEALTH;
 }
 
+/* Without access control nobody can log in, and the details would be lost to everybody. */
+static bool
+hides_details(const Pending *pending)
+{
+	const Rest *rest = pending->rest;
+	const Settings *settings = rest->ops.settings(rest->ops.context);
+
+	return pending->hides_config && (settings == NULL || access_is_controlled(settings));
+}
+
 /* malloc'ed; NULL: no memory. */
 static char *
-overview_text(const Rest *rest, bool hides_config)
+overview_text(const Pending *pending)
 {
+	const Rest *rest = pending->rest;
 	json_t *overview = rest->ops.overview(rest->ops.context);
 	const X509 *certificate = rest->tls != NULL ? SSL_CTX_get0_certificate(rest->tls) : NULL;
 	int days;
@@ -261,7 +274,15 @@ overview_text(const Rest *rest, bool hides_config)
 	if (certificate != NULL && ASN1_TIME_diff(&days, &seconds, NULL, X509_get0_notAfter(certificate)))
 		json_object_set_new(overview, "certificate_days", json_integer(days));
 	json_object_set_new(overview, "login", page_login_to_json(rest->ops.settings(rest->ops.context)));
-	if (hides_config)
+	if (pending->hides_config)
+	{
+		json_t *shared = overview; /* parts of it belong to the supervisor */
+
+		overview = json_deep_copy(shared);
+		json_decref(shared);
+		exposure_mask_overview(overview);
+	}
+	if (hides_details(pending))
 		exposure_restrict_overview(overview);
 	text = json_dumps(overview, JSON_COMPACT);
 	json_decref(overview);
@@ -276,6 +297,17 @@ answer_key(Connection *connection, const RestStatus *status, const char *json)
 		connection_error_page(connection, 502, NULL);
 	else
 		answer_text(connection, status->settings, 200, "application/json", "", json);
+}
+
+/* The same for a key that can hold secrets. */
+static void
+answer_masked_key(const Pending *pending, const RestStatus *status, const char *json,
+				  json_t *(*mask)(const json_t *) )
+{
+	if (json != NULL && pending->hides_config)
+		answer_json(pending->connection, status, 200, mask_text(json, mask));
+	else
+		answer_key(pending->connection, status, json);
 }
 
 /* malloc'ed; NULL: there is no view, or no memory. */
@@ -333,11 +365,16 @@ route_get(const Pending *pending, const RestFacts *facts, const RestQuery *query
 			connection_error_page(connection, 501, NULL);
 			break;
 		case ROUTE_CONFIG:
-			answer_key(connection, status, facts->view == NULL ? NULL : facts->view->config_json);
+			answer_masked_key(pending, status,
+							  facts->view == NULL ? NULL : facts->view->config_json, mask_config);
 			break;
 		case ROUTE_ROLLING:
-			answer_key(connection, status,
-			           facts->view == NULL ? NULL : facts->view->rolling_json != NULL ? facts->view->rolling_json : "{}");
+			if (facts->view != NULL && facts->view->rolling_json == NULL)
+				answer_key(connection, status, "{}");
+			else
+				answer_masked_key(pending, status,
+								  facts->view == NULL ? NULL : facts->view->rolling_json,
+								  mask_operation);
 			break;
 		case ROUTE_MULTISITE:
 			if (status->settings != NULL && !status->settings->multisite.is_enabled)
@@ -347,10 +384,10 @@ route_get(const Pending *pending, const RestFacts *facts, const RestQuery *query
 				            json_dumps(json_object_get(status->health, "multisite"), JSON_ENSURE_ASCII));
 			break;
 		case ROUTE_NODE:
-			answer_json(connection, status, 200, node_document(facts, pending->hides_config));
+			answer_json(connection, status, 200, node_document(facts, hides_details(pending)));
 			break;
 		case ROUTE_OVERVIEW:
-			answer_json(connection, status, 200, overview_text(pending->rest, pending->hides_config));
+			answer_json(connection, status, 200, overview_text(pending));
 			break;
 		case ROUTE_PAGE_FILE:
 			page_answer_file(connection, status->settings, path);
@@ -592,8 +629,8 @@ handle_call(Rest *rest, Connection *connection, const ServerRequest *request, si
 }
 
 /*
- * GET, HEAD or OPTIONS.  A client that may not read the configuration gets the
- * other documents without it; but /overview reports a wrong password.
+ * GET, HEAD or OPTIONS.  A client that may not change the configuration gets the
+ * documents without secrets.  Only /config reports a wrong password.
  */
 static void
 handle_question(Rest *rest, Connection *connection, const ServerRequest *request, Route route)
@@ -601,14 +638,11 @@ handle_question(Rest *rest, Connection *connection, const ServerRequest *request
 	const Settings *settings = rest->ops.settings(rest->ops.context);
 	const char *text = "";
 	Pending *pending;
-	int code = 0;
+	int code = request->lacks_tls
+				   ? 403
+				   : access_code(settings, rest->allowlist, rest_view(rest), request, false, &text);
 
-	if (restapi_is_on(settings, "protect_config"))
-		code = request->lacks_tls
-		           ? 403
-		           : access_code(settings, rest->allowlist, rest_view(rest), request, false, &text);
-	if (code != 0 && (route == ROUTE_CONFIG || route == ROUTE_ROLLING ||
-	                  (route == ROUTE_OVERVIEW && request->has_authorization)))
+	if (code == 401 && request->has_authorization && route == ROUTE_CONFIG)
 	{
 		refuse_access(connection, settings, code, text);
 		return;

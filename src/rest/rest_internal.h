@@ -73,6 +73,7 @@ extern int access_code(const Settings *settings, const Allowlist *list, const Cl
 extern void exposure_refuse_plain(Connection *connection, const Settings *settings,
                                   const ServerRequest *request, bool is_page);
 extern char *exposure_public_text(char *text);
+extern void exposure_mask_overview(json_t *overview);
 extern void exposure_restrict_overview(json_t *overview);
 
 /* facts.c */

@@ -435,7 +435,7 @@ start(const Run *request, const json_t *arguments)
 /* --- commands --- */
 
 static json_t *
-settings_in_force(const Supervisor *supervisor)
+settings_in_force(const Supervisor *supervisor, const json_t *arguments)
 {
 	const LocalConfig *local = host_local_config(supervisor->host);
 	const char *dynamic = host_dynamic(supervisor->host);
@@ -445,6 +445,7 @@ settings_in_force(const Supervisor *supervisor)
 		.dynamic_json = dynamic != NULL ? dynamic : initial,
 		.is_dynamic_from_store = dynamic != NULL,
 		.redact = redact_text,
+		.is_masked = !json_is_true(json_object_get(arguments, "may_see_secrets")),
 	};
 	json_t *rows = settings_to_rows(host_settings(supervisor->host), &what);
 
@@ -468,7 +469,8 @@ sql_commands_got(Supervisor *supervisor, const json_t *message)
 	if (request.kind != NULL && request.kind->ctl != NULL)
 		answer = start(&request, json_object_get(message, "arguments"));
 	else if (strcmp(name, "settings") == 0)
-		answer = success(settings_in_force(supervisor), NULL);
+		answer =
+			success(settings_in_force(supervisor, json_object_get(message, "arguments")), NULL);
 	else if (strcmp(name, "backups") == 0)
 		answer = success(backup_driver_rows(supervisor), NULL);
 	else if (strcmp(name, "leader_changes") == 0)

@@ -72,7 +72,7 @@ sub apply
 	delete $config->{etcd3};
 	$config->{raft} = raft_section($cluster, $node);
 	$config->{ctl} = { %tls, cacert => $ca };
-	$config->{restapi} = { %{ $config->{restapi} }, %tls, plain_http_checks => JSON::PP::true, protect_config => JSON::PP::true,
+	$config->{restapi} = { %{ $config->{restapi} }, %tls, plain_http_checks => JSON::PP::true,
 		authentication => { username => REST_USER, password => REST_PASSWORD } };
 	@{ $config->{postgresql}{authentication}{$_} }{qw(sslmode sslrootcert)} = ('verify-full', $ca) for qw(superuser replication rewind);
 

@@ -22,7 +22,7 @@ static void
 test_rows_hide_options_of_pg_hba(void **state)
 {
 	LocalConfig *local = local_config_from_json(LOCAL);
-	const SettingsPrint what = { local, "{}", true, redact_text };
+	const SettingsPrint what = { local, "{}", true, redact_text, false };
 	ConfigProblems problems;
 	Settings settings;
 	json_t *rows;

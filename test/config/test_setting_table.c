@@ -69,7 +69,7 @@ printed(const json_t *file, const json_t *dynamic, Settings *settings)
 	char *file_json = json_dumps(file, 0);
 	char *dynamic_json = json_dumps(dynamic, 0);
 	LocalConfig *local = local_config_from_json(file_json);
-	const SettingsPrint what = { local, dynamic_json, true, copy_text };
+	const SettingsPrint what = { local, dynamic_json, true, copy_text, false };
 	char *text;
 	size_t size;
 	FILE *out = open_memstream(&text, &size);

@@ -449,11 +449,11 @@ ask_tls(const char *line, const char *headers)
 }
 
 static json_t *
-with_password(bool plain_http_checks, bool protect_config)
+with_password(bool plain_http_checks)
 {
-	return json_pack("{s:b, s:b, s:{s:s, s:s}, s:{s:s}}", "plain_http_checks", plain_http_checks,
-					 "protect_config", protect_config, "authentication", "username", "admin",
-					 "password", "adm1n", "https_extra_headers", "X-Secure", "yes");
+	return json_pack("{s:b, s:{s:s, s:s}, s:{s:s}}", "plain_http_checks", plain_http_checks,
+					 "authentication", "username", "admin", "password", "adm1n",
+					 "https_extra_headers", "X-Secure", "yes");
 }
 
 /* ------------------------------------------------------------------------
@@ -665,7 +665,7 @@ test_plain_http_checks(void **state)
 	int silent;
 
 	(void) state;
-	assert_true(configure("server.crt", "server.key", with_password(true, false)));
+	assert_true(configure("server.crt", "server.key", with_password(true)));
 	silent = client_connect();
 	close(client_connect());
 	assert_int_equal(ask_plain("GET /primary", ""), 503);
@@ -684,16 +684,16 @@ test_plain_http_checks(void **state)
 	assert_int_equal(ask_tls("POST /reload", LOGIN), 200);
 	assert_non_null(strstr(answer, "X-Secure"));
 
-	assert_true(configure("server.crt", "server.key", with_password(false, false)));
+	assert_true(configure("server.crt", "server.key", with_password(false)));
 	assert_int_equal(ask_plain("GET /patroni", ""), 0);
 	/* without TLS the setting has no effect */
-	assert_true(configure(NULL, NULL, with_password(true, false)));
+	assert_true(configure(NULL, NULL, with_password(true)));
 	assert_int_equal(ask_plain("POST /reload", LOGIN), 200);
 	close(silent);
 }
 
 static void
-test_protect_config(void **state)
+test_secrets_need_login(void **state)
 {
 	static const char *const documents[] = { "GET /patroni", "GET /health", "GET /overview",
 											 "GET /config" };
@@ -709,20 +709,20 @@ test_protect_config(void **state)
 		bool is_config = strcmp(documents[i], "GET /config") == 0;
 		int code;
 
-		assert_true(configure("server.crt", "server.key", with_password(true, false)));
-		code = ask_tls(documents[i], "");
+		assert_true(configure("server.crt", "server.key", with_password(true)));
+		code = ask_tls(documents[i], LOGIN);
 		assert_non_null(strstr(answer, "s3cret"));
-		assert_true(configure("server.crt", "server.key", with_password(true, true)));
-		assert_int_equal(ask_tls(documents[i], LOGIN), code);
-		assert_non_null(strstr(answer, "s3cret"));
-		assert_int_equal(ask_tls(documents[i], ""), is_config ? 401 : code);
+		assert_int_equal(ask_tls(documents[i], ""), code);
 		assert_null(strstr(answer, "s3cret"));
+		assert_non_null(strstr(answer, "\"***\""));
 		assert_true(is_config || strstr(answer, "node1") != NULL);
 		assert_int_not_equal(ask_plain(documents[i], LOGIN), 0);
 		assert_null(strstr(answer, "s3cret"));
 	}
 	assert_int_equal(ask_tls("GET /cluster", ""), 200);
-	assert_int_equal(ask_tls("GET /overview", "Authorization: Basic YTpi\r\n"), 401);
+	assert_int_equal(ask_tls("GET /config", "Authorization: Basic YTpi\r\n"), 401);
+	assert_int_equal(ask_tls("GET /overview", "Authorization: Basic YTpi\r\n"), 200);
+	assert_null(strstr(answer, "s3cret"));
 	assert_int_equal(ask_tls("GET /patroni", "Authorization: Basic YTpi\r\n"), 200);
 	view.config_json = NULL;
 	postgres.has_pending_restart = false;
@@ -804,7 +804,7 @@ main(void)
 		cmocka_unit_test_setup_teardown(test_bodies, setup, teardown),
 		cmocka_unit_test_setup_teardown(test_nonsense, setup, teardown),
 		cmocka_unit_test_setup_teardown(test_plain_http_checks, setup, teardown),
-		cmocka_unit_test_setup_teardown(test_protect_config, setup, teardown),
+		cmocka_unit_test_setup_teardown(test_secrets_need_login, setup, teardown),
 		cmocka_unit_test_setup_teardown(test_full_socket, setup, teardown),
 	};
 
