@@ -165,6 +165,7 @@ postgresql:
     - host replication replicator 127.0.0.1/32 scram-sha-256
   parameters:
     unix_socket_directories: $demo/sockets
+    unix_socket_permissions: "0700"
     shared_buffers: 32MB
 END_OF_CONFIGURATION
 }

@@ -224,6 +224,9 @@ static const struct
 	  "r.line_number AND auth_method = 'reject' AND database = '{all}' AND (address = 'all' OR "
 	  "netmask IN ('0.0.0.0', '::')))",
 	  "pg_hba.conf admits the superuser from other hosts without TLS", NULL },
+	{ CHECK_TRUST_AUTHENTICATION,
+	  "SELECT FROM pg_hba_file_rules WHERE auth_method = 'trust' LIMIT 1",
+	  "pg_hba.conf admits clients without authentication, by the method \"trust\"", NULL },
 	/* Linux marks a mapped file that was replaced (proc(5), /proc/pid/maps). */
 	{ CHECK_SERVER_UPDATED,
 	  "SELECT WHERE position('/postgres (deleted)' IN "

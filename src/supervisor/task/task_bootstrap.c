@@ -120,6 +120,24 @@ keep_locale(TaskWork *work, const json_t *options)
 	}
 }
 
+/*
+ * Left to itself, initdb lets every local user log in as any role, and before PostgreSQL 18 omits
+ * checksums.  It needs no password for "auth-host", as long as "auth-local" is "peer".
+ */
+static void
+add_safe_defaults(TaskWork *work, const json_t *options)
+{
+	if (!option_list_has(options, "data-checksums") &&
+		!option_list_has(options, "no-data-checksums"))
+		tool_word(work, "--data-checksums");
+	if (option_list_has(options, "auth"))
+		return;
+	if (!option_list_has(options, "auth-local"))
+		tool_word(work, "--auth-local=peer");
+	if (!option_list_has(options, "auth-host"))
+		tool_word(work, "--auth-host=scram-sha-256");
+}
+
 /* A bootstrap without the note works, unless it is interrupted. */
 static void
 record_setups(const Settings *settings, int n_setups)
@@ -177,6 +195,7 @@ task_initdb(TaskWork *work)
 	if (!option_list_words(options, forbidden, "initdb", work->words, &work->n_words, &error))
 		task_leave(work, HA_TASK_IMPOSSIBLE, error.message);
 	keep_locale(work, options);
+	add_safe_defaults(work, options);
 	if (!task_keep_wal_place(work, &place.outside, &error) ||
 		!task_place_begin(work, &place, &error))
 		task_leave(work, HA_TASK_FAILED, error.message);
