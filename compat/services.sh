@@ -223,17 +223,15 @@ replace_supervisor() {
 }
 
 upgrade() {
-	local unit
+	local unit kept=''
 
 	systemctl daemon-reload
 	for unit in $(supervisor_units); do
 		if ! is_running "$unit" || ! may_restart "$unit"; then continue; fi
-		if check_unit "$unit" --check-upgrade; then
-			replace_supervisor "$unit"
-		else
-			echo "$unit still runs the old program: correct the errors above, and see docs/upgrade.md" >&2
-		fi
+		if check_unit "$unit" --check-upgrade; then replace_supervisor "$unit"; else kept+=" $unit"; fi
 	done
+	[ -z "$kept" ] || fail "the new supervisor would not start, so the old program still runs in$kept" \
+		'Correct the errors above, and run "dpkg --configure -a".'
 }
 
 [ -d /run/systemd/system ] || [[ ${1:-} == @(remember|in-use) ]] || exit 0

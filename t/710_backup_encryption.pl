@@ -4,6 +4,7 @@ use strict;
 use warnings;
 
 use Backups qw(small_wal wait_for_backups);
+use Digest::SHA qw(sha256_hex);
 use PatroniCluster;
 use Test::More;
 
@@ -11,7 +12,7 @@ plan skip_all => 'pgBackRest is not installed' unless PatroniCluster::program('p
 
 my %path;
 my $cluster = PatroniCluster->new('cipher', members => 1, dcs => { LONG_LEASE }, config => sub {
-	$path{$_} //= PatroniCluster::make_directory("$_[0]{cluster}{base}/$_") for qw(plain new existing rotated);
+	$path{$_} //= PatroniCluster::make_directory("$_[0]{cluster}{base}/$_") for qw(plain new existing derived rotated);
 	$_[1]{bootstrap}{dcs}{backup} = { repository => $path{plain}, interval => 0, options => { 'compress-type' => 'none' } };
 	small_wal(@_);
 });
@@ -75,15 +76,32 @@ like($node->ctl(qw(restore --latest --force)), qr/^0 /, 'the cluster is restored
 like(enable('existing'), qr/^0 /, '... and still has the passphrase of its other repository');
 like(enable('new'), qr/^0 /, '... and returns again');
 
+# Version 1.8 derived the passphrase of an unattended command from the DCS password.
+my (undef, $key) = PatroniCluster::run_command([ qw(openssl kdf -keylen 32), (map { ('-kdfopt', $_) } "pass:$node->{config}{raft}{password}",
+			'salt:patroni_bgw seal', qw(n:16384 r:8 p:1)), 'SCRYPT' ]);
+my $derived = sha256_hex('patroni_bgw backup passphrase ' . lc($key =~ s/\W//gr));
+unlike($generated, qr/$derived/, 'the passphrase of an unattended command is not derived from a password');
+{
+	local $ENV{PGBACKREST_REPO1_CIPHER_PASS} = $derived;
+	like(enable('derived'), qr/^0 /, 'a repository has a derived passphrase');
+}
 like($node->ctl(qw(rotate-password dcs --force)), qr/^0 /, 'the password that it was derived from is retired');
-like(enable('new'), qr/^0 .*Success.*a retired password yields the passphrase/s, '... which leaves the repository usable, with a warning');
+like(enable('derived'), qr/^0 .*Success.*a retired password yields the passphrase/s, '... which leaves the repository usable, with a warning');
+
+my $read_only = PatroniCluster::make_directory("$cluster->{base}/read_only");
+system('cp', '-p', (grep { -f } glob "$node->{directory}/patroni*"), $read_only) == 0 or die "could not copy the configuration\n";
+chmod 0500, $read_only;
+my $unstored = $cluster->run_on($node, PatroniCluster::as_user(), qw(patroni_ctl -c), $node->{yaml} =~ s/.*\//$read_only\//r,
+	qw(backup enable --force --repository), $path{rotated});
+chmod 0700, $read_only;
+like($unstored, qr/^1 .*cannot store a new passphrase.*PGBACKREST_REPO1_CIPHER_PASS/s, 'a script gets no passphrase that nobody would have');
 
 my $saved = $node->{yaml} =~ s/[.]\w+$/.backup/r;
 unlink $saved and mkdir $saved or die "could not block $saved: $!\n";
 my $said = enable('rotated');
 my ($random) = $node->ctl(qw(backup key)) =~ /^0 ([0-9a-f]{64})/ or die "there is no passphrase\n";
 
-unlike($generated, qr/$random/, 'a new repository gets another passphrase');
+isnt($random, $derived, 'a new repository gets another passphrase');
 like($said, qr/^0 (?!.*It is stored).*NOT STORED/s, 'one that could not be stored is not said to be');
 unlike($said, qr/$random/, '... and is not printed without a terminal');
 done_testing();

@@ -40,7 +40,7 @@ my $s3 = S3Server->start($lost->{cluster}, old => 'old secret');
 my $url = 's3://backups/demo?region=us-east-1&' . $s3->parameters;
 
 $lost->sql('CREATE TABLE t AS SELECT 42');
-like(with_key(old => $lost, qw(backup enable --force --repository), $url), qr/^0 .*passphrase is derived.*backups are encrypted/s, 'an unattended command encrypts');
+like(with_key(old => $lost, qw(backup enable --force --repository), $url), qr/^0 .*backups are encrypted/s, 'an unattended command encrypts');
 
 # The passphrase doubles as PgBouncer's password, because edit-config tells whether the members can decrypt a passphrase.
 my $sealed = $lost->{cluster}->key_json('config')->{backup}{cipher_pass};
@@ -53,8 +53,12 @@ $lost->stop;
 
 # Without --force, a restore ends after its plan.
 my $new = new_member('new');
-like(with_key(old => $new, qw(restore --latest --repository), $url), qr/^Backup: /m, 'the configuration file and the access key open the backups');
-like(with_key(old => $new, qw(backup enable --force --repository), $url), qr/^1 .*belongs to another cluster.*restore --latest/s, 'an empty cluster is told to restore them');
+like(with_key(old => $new, qw(restore --latest --force --repository), $url), qr/^1 .*passphrase is not known/s, "the cluster's passwords do not open the backups");
+{
+	local $ENV{PGBACKREST_REPO1_CIPHER_PASS} = $passphrase =~ s/^0 (\w+).*/$1/sr;
+	like(with_key(old => $new, qw(restore --latest --repository), $url), qr/^Backup: /m, 'the passphrase and the access key do');
+	like(with_key(old => $new, qw(backup enable --force --repository), $url), qr/^1 .*belongs to another cluster.*restore --latest/s, 'an empty cluster is told to restore them');
+}
 
 PatroniCluster::spew("$new->{directory}/patroni.backup", PatroniCluster::slurp("$lost->{directory}/patroni.backup"));
 like(with_key(other => $new, qw(restore --latest)), qr/^Backup: .*using the saved access key/ms, 'a key for something else does not displace the saved one');

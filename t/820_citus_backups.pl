@@ -137,7 +137,7 @@ is(repositories(), 'second first second', '... with the group that had inherited
 like($nodes[2]->ctl(qw(backup enable --force --repository), $other{third}), qr/^0 /, "the same command runs on a worker's node");
 is(repositories(), 'second first third', '... and changes only that group');
 
-my ($derived) = $nodes[0]->ctl(qw(backup key)) =~ /^0 ([0-9a-f]{64})/ or die "there is no passphrase\n";
+my ($passphrase) = $nodes[0]->ctl(qw(backup key)) =~ /^0 ([0-9a-f]{64})/ or die "there is no passphrase\n";
 for my $node (@nodes)
 {
 	my $offset = $node->log_size;
@@ -147,10 +147,10 @@ for my $node (@nodes)
 	$node->wait_for_log(qr/could not decrypt/, $offset);
 }
 {
-	local $ENV{PGBACKREST_REPO1_CIPHER_PASS} = $derived;
+	local $ENV{PGBACKREST_REPO1_CIPHER_PASS} = $passphrase;
 	like($nodes[0]->ctl(qw(backup enable --force)), qr/^0 /, 'after the password was changed by hand, the passphrase is stored again');
 }
 like($nodes[0]->ctl(qw(backup enable --force --repository), $other{fifth}), qr/^0 /, 'a new repository is enabled');
-like($nodes[0]->ctl(qw(backup key)), qr/^0 (?!$derived)[0-9a-f]{64}/, '... without the passphrase that the old password yields');
+like($nodes[0]->ctl(qw(backup key)), qr/^0 $passphrase/, '... with the same passphrase, which no password yields');
 
 done_testing();

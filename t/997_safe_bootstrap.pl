@@ -1,8 +1,10 @@
-# Without options, initdb gets checksums and no "trust".
+# run as root
+# Without options, initdb gets checksums and no "trust".  A member does not run with a placeholder for a password.
 
 use strict;
 use warnings;
 
+use Hosts;
 use PatroniCluster;
 use Test::More;
 
@@ -43,6 +45,20 @@ like(query($node, $node->{passwords}{superuser}, $facts), qr/^0 on\|peer scram-s
 like(query($node, '', 'SELECT'), qr/^2 .*password/s, 'the superuser needs its password');
 like($node->ctl('check'), qr/\A(?!.*"trust").*WAL is not archived/s, 'check has no remark about that');
 
+# --- placeholders ---
+
+my $offset = $node->log_size;
+$node->{config}{restapi}{authentication} = { username => 'admin', password => 'CHANGE_ME_REST' };
+$node->write_config;
+$node->reload;
+$node->soon_logs('a reload refuses a placeholder', qr/CHANGE_ME placeholder.*keeping the previous one/s, $offset);
+is($node->rest('/reload', method => 'POST', auth => 'admin:CHANGE_ME_REST')->{status}, 403, '... which gives no access');
+like($node->ctl('list'), qr/^0 .*Leader/s, 'patroni_ctl still works with that file');
+$node->stop;
+like($node->{cluster}->run_on($node, PatroniCluster::as_user(), 'patroni_supervisor', @$_, $node->{yaml}),
+	qr/^[1-9].*restapi.authentication.password.*CHANGE_ME placeholder/s, "patroni_supervisor @$_ refuses it")
+  for ['--validate'], ['--check-migration'], [];
+
 # --- the user's choice ---
 
 $node = new_member('chosen', { auth => 'trust' }, { 'data-checksums' => JSON::PP::false });
@@ -50,5 +66,30 @@ start($node);
 my $checksums = query($node, '', 'SHOW server_version_num') =~ /^0 1[5-7]/ ? 'off' : 'on';
 like(query($node, '', $facts), qr/^0 $checksums\|trust\s*$/, 'options of initdb override the defaults');
 like($node->ctl('check'), qr/without authentication, by the method "trust"/, 'check reports trust');
+$node->stop;
+
+# --- a new package leaves a supervisor running that could not start again ---
+
+SKIP:
+{
+	my $obstacle = Hosts::obstacle();
+
+	skip "this needs a host with systemd: $obstacle", 3 if $obstacle;
+	my $hosts = Hosts->new;
+	my $file = '/etc/patroni_bgw/main.yml';
+	my $get_pid = 'systemctl show --value -p MainPID patroni_supervisor@main';
+
+	$hosts->boot(1);
+	$hosts->on(1, 'cat > /root/services', input => PatroniCluster::slurp('compat/services.sh'));
+	$hosts->on(1, "patroni_ctl setup --force --members 10.0.0.1 && cp $file /root/original.yml");
+	$hosts->wait_for('the cluster runs', sub { $hosts->run_on(1, 'sleep 1; patroni_ctl list') =~ /Leader +\| running/ });
+	my $pid = $hosts->on(1, $get_pid);
+
+	$hosts->on(1, "sed '/^restapi:/,/password:/s/password: .*/password: CHANGE_ME/' /root/original.yml > $file");
+	like($hosts->run_on(1, 'bash /root/services upgrade'), qr/^1 .*CHANGE_ME placeholder.*old program still runs/s, 'an upgrade reports the placeholder');
+	is($hosts->on(1, $get_pid), $pid, '... and keeps the supervisor');
+	$hosts->on(1, "cat /root/original.yml > $file && bash /root/services upgrade");
+	$hosts->soon('without it, the supervisor is replaced', qr/^0 (?!$pid\b)[1-9]/, 1, $get_pid);
+}
 
 done_testing();

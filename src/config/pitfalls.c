@@ -3,17 +3,72 @@
  * pitfalls.c
  *      Warnings about values that are valid but probably not what was meant.
  *
- * None is an error, because a cluster may already be running with the value.
+ * None is an error, because a cluster may already be running with the value.  The exception
+ * is a placeholder for a password, with which a member does not start.
  *-------------------------------------------------------------------------
  */
 #include "config/config_internal.h"
 
 #include <fnmatch.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "cluster/ascii.h"
+#include "config/placeholders.h"
+#include "config/rotation.h"
 
 #define PLACEHOLDER "CHANGE_ME"
+
+static bool
+is_placeholder(const char *name, const char *text)
+{
+	return text != NULL && text_is_secret(name) &&
+		   ascii_is_same_part(text, PLACEHOLDER, strlen(PLACEHOLDER));
+}
+
+static void
+report_placeholder(const Reporter *reporter, bool is_error, const char *path)
+{
+	report(reporter, is_error, path, false,
+		   "the value is a " PLACEHOLDER " placeholder that anyone can guess; generate one "
+		   "with \"openssl rand -hex 16\"");
+}
+
+static void
+refuse_below(const json_t *map, const char *path, const Reporter *reporter)
+{
+	const char *key;
+	json_t *value;
+
+	json_object_foreach((json_t *) map, key, value)
+	{
+		char below[CONFIG_PATH_MAX];
+
+		snprintf(below, sizeof(below), "%s", path);
+		/* that section has the passwords that a rotation has replaced */
+		if (!path_append(below, sizeof(below), key) || strcmp(below, ROTATION_SECTION) == 0)
+			continue;
+		if (is_placeholder(key, json_string_value(value)))
+			report_placeholder(reporter, true, below);
+		refuse_below(value, below, reporter);
+	}
+}
+
+/*
+ * Add an error for each password in force that is a placeholder of the examples.  False if there is
+ * one.  It is no part of reading the file, so that patroni_ctl can still replace such a password.
+ */
+bool
+placeholders_refuse(const LocalConfig *local, ConfigProblems *problems)
+{
+	const Reporter reporter = { .problems = problems,
+								.places = &local->places,
+								.fallback = local->source };
+	int n_before = problems->n_errors;
+
+	refuse_below(local->document, "", &reporter);
+	return problems->n_errors == n_before;
+}
 
 /* Check the string setting "name" at "path".  The value is not shown: it may be a secret. */
 void
@@ -25,10 +80,9 @@ pitfalls_of_text(const char *name, const json_t *value, const char *path, const 
 	if (text == NULL)
 		return;
 	path_show(path, dotted, sizeof(dotted));
-	if (text_is_secret(name) && ascii_is_same_part(text, PLACEHOLDER, strlen(PLACEHOLDER)))
-		report(reporter, false, path, false,
-			   "the value is a " PLACEHOLDER " placeholder that anyone can guess; generate one "
-			   "with \"openssl rand -hex 16\"");
+	/* without places, it is in the dynamic configuration, which placeholders_refuse() does not see */
+	if (reporter->places == NULL && is_placeholder(name, text))
+		report_placeholder(reporter, false, path);
 	else if (fnmatch("*${[A-Za-z_]*}*", text, 0) == 0)
 	{
 		if (secret_has_file_form(dotted))

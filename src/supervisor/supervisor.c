@@ -29,6 +29,7 @@
 #include "cluster/ascii.h"
 #include "config/config_internal.h"
 #include "config/environment.h"
+#include "config/placeholders.h"
 #include "node/look.h"
 #include "postgres/describe.h"
 #include "postgres/marks/data_members.h"
@@ -173,6 +174,7 @@ supervisor_validate(const char *config_path)
 	{
 		char *dynamic = settings_initial_dynamic(local);
 
+		(void) placeholders_refuse(local, &problems);
 		ok = settings_merge(&settings, local, dynamic, &problems);
 		if (ok)
 		{
@@ -298,7 +300,8 @@ supervisor_reload(Supervisor *supervisor)
 
 	notify_reloading();
 	config_problems_init(&problems);
-	if (!local_config_read(&local, supervisor->config_path, supervisor->environment, &problems))
+	if (!local_config_read(&local, supervisor->config_path, supervisor->environment, &problems) ||
+		!placeholders_refuse(local, &problems))
 	{
 		log_problems(&problems);
 		log_write(LOG_LEVEL_ERROR, "could not reload the configuration, keeping the previous one",
@@ -1043,7 +1046,8 @@ supervisor_run(const char *config_path, const char *trace_path, bool runs_store)
 		config_problems_init(&problems);
 		is_read = local_config_read(&local, config_path, environment, &problems);
 	}
-	if (is_read && settings_merge(&settings, local, NULL, &problems))
+	if (is_read && placeholders_refuse(local, &problems) &&
+		settings_merge(&settings, local, NULL, &problems))
 	{
 		log_configure(json_object_get(settings.document, "log"));
 		log_format(LOG_LEVEL_LOG,

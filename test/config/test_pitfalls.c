@@ -7,6 +7,8 @@
  */
 #include "config_test.h"
 
+#include "config/placeholders.h"
+
 static ConfigProblems problems;
 
 /* MINIMAL with more lines, from line 14 on.  False: a member would not start with it. */
@@ -21,7 +23,8 @@ starts_with(const char *more)
 	snprintf(text, sizeof(text), MINIMAL "%s", more);
 	local = read_text(text, NULL, &problems);
 	settings_init(&settings);
-	ok = local != NULL && settings_merge(&settings, local, NULL, &problems);
+	ok = local != NULL && placeholders_refuse(local, &problems) &&
+		 settings_merge(&settings, local, NULL, &problems);
 	settings_free(&settings);
 	local_config_free(local);
 	return ok;
@@ -31,7 +34,6 @@ static void
 test_warnings(void **state)
 {
 	static const char *const cases[][3] = {
-		{ "    rewind: {password: CHANGE_ME_REWIND}\n", "patroni.yml:14:24", "placeholder" },
 		{ "    rewind:\n      password: ${PGPASS}\n", "patroni.yml:15:17", "\"password_file\"" },
 		{ "  bin_dir: /opt/${VERSION}/bin\n", "patroni.yml:14:12", "not expanded" },
 		{ "  config_dir: ~/data\n", "patroni.yml:14:15", "\"~\" is not expanded" },
@@ -55,6 +57,16 @@ test_warnings(void **state)
 							"  parameters: {archive_command: 'cp %p ${ARCHIVE}'}\n"
 							"tags: {zone: a, rack: 3}\n"));
 	assert_int_equal(problems.count, 0);
+}
+
+static void
+test_placeholder(void **state)
+{
+	(void) state;
+	assert_false(starts_with("    rewind: {password: CHANGE_ME_REWIND}\n"));
+	assert_non_null(find_problem(&problems, true, "patroni.yml:14:24", "placeholder"));
+	assert_int_equal(problems.count, 1);
+	assert_true(starts_with("    rewind: {username: CHANGE_ME, password: no_CHANGE_ME}\n"));
 }
 
 static void
@@ -107,6 +119,7 @@ main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_warnings),
+		cmocka_unit_test(test_placeholder),
 		cmocka_unit_test(test_assignment),
 		cmocka_unit_test(test_pg_hba),
 	};
