@@ -84,10 +84,16 @@ static void
 default_address(json_t *section, const char *host, int port)
 {
 	const char *listen = json_string_value(json_object_get(section, "listen"));
+	const char *word = listen != NULL ? strstr(listen, OWN_HOST_WORD) : NULL;
 	char address[300];
 
 	if (listen != NULL)
 		(void) split_address(listen, address, sizeof(address), &port, port);
+	if (word != NULL)
+		json_object_set_new(section, "listen",
+							json_sprintf(strchr(host, ':') != NULL ? "%.*s[%s]%s" : "%.*s%s%s",
+										 (int) (word - listen), listen, host,
+										 word + strlen(OWN_HOST_WORD)));
 	join_address(address, sizeof(address), host, port);
 	set_default(section, "connect_address", json_string(address));
 	join_address(address, sizeof(address), strchr(host, ':') != NULL ? "::" : "0.0.0.0", port);

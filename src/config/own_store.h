@@ -48,6 +48,9 @@ own_store_votes(const OwnStore *store)
 
 extern void own_store_prefer_pending(void);
 extern void own_store_choose(json_t *document);
+/* In "listen", it stands for this node's address in the list of nodes. */
+#define OWN_HOST_WORD "{host}"
+
 extern bool own_store_is_this_host(const char *host);
 extern bool own_store_settings(OwnStore *store, const LocalConfig *local,
 							   ConfigProblems *problems) MUST_CHECK;

@@ -22,6 +22,8 @@
 #include "ctl/subnets.h"
 #include "postgres/session.h"
 
+#define CLIENTS_HINT "--clients takes networks such as 10.0.0.0/24, \"samenet\" or \"all\"."
+
 #define IS_TCP_RULE \
 	"type IN ('host', CASE current_setting('ssl') WHEN 'on' THEN 'hostssl' ELSE 'hostnossl' END)"
 
@@ -42,20 +44,65 @@ static const char users_sql[] =
 	"THEN 'has no SCRAM password' END "
 	"FROM wanted LEFT JOIN pg_authid ON rolname::text = name ORDER BY 1, 2";
 
-/* The loopback addresses, and the networks "clients" of $1 or else those that pg_hba.conf admits. */
+/*
+ * The rules for the proxy's sessions, with their positions "n" and one row for each network.  "net"
+ * is null for a host name and for samehost.  $1 has the networks of "samenet".
+ */
+#define RULES \
+	"rule AS (SELECT n, line_number, database, user_name, address, net, " \
+	"auth_method = 'reject' AS rejects, " \
+	"'all' = ANY (database) AND 'all' = ANY (user_name) AS is_for_all " \
+	"FROM (SELECT row_number() OVER () AS n, * FROM pg_hba_file_rules) AS line " \
+	"LEFT JOIN unnest(CASE WHEN netmask IS NOT NULL THEN ARRAY[inet_merge(address::inet & " \
+	"netmask::inet, address::inet | ~ netmask::inet)] " \
+	"WHEN address = 'all' THEN '{0.0.0.0/0,::/0}' WHEN address = 'samenet' " \
+	"THEN ARRAY(SELECT json_array_elements_text($1::json -> 'samenet')::cidr) END) AS net ON " \
+	"true " \
+	"WHERE " IS_TCP_RULE " AND database <> '{replication}')"
+
+/*
+ * The loopback addresses, and the networks "clients" of $1 or else those that pg_hba.conf admits.
+ * A network is halved until no earlier rule that rejects everybody names just a part of it.
+ */
 static const char clients_sql[] =
-	"WITH named AS (SELECT json_array_elements_text($1::json -> 'clients') AS address), "
-	"rule AS (SELECT address, netmask FROM pg_hba_file_rules WHERE " IS_TCP_RULE " "
-	"AND auth_method <> 'reject' AND database <> '{replication}' AND NOT EXISTS (TABLE named)), "
-	"word AS (TABLE named UNION SELECT address FROM rule), "
+	"WITH RECURSIVE " RULES ", "
+	"named AS (SELECT json_array_elements_text($1::json -> 'clients') AS address), "
+	"closed AS (SELECT n, net FROM rule WHERE rejects AND is_for_all), "
+	"part(n, net) AS (SELECT n, net FROM rule WHERE NOT rejects AND net IS NOT NULL "
+	"AND NOT EXISTS (TABLE named) "
+	"UNION SELECT n, network(set_masklen(edge, masklen(net) + 1)) "
+	"FROM part, unnest(ARRAY[net::inet, broadcast(net)]) AS edge "
+	"WHERE EXISTS (SELECT FROM closed WHERE closed.n < part.n AND closed.net << part.net)), "
 	"admitted(net) AS (SELECT unnest('{127.0.0.1,::1}'::cidr[]) "
 	"UNION SELECT network(address::inet) FROM named WHERE address NOT IN ('all', 'samenet') "
-	"UNION SELECT inet_merge(address::inet & netmask::inet, address::inet | ~ netmask::inet) "
-	"FROM rule WHERE netmask IS NOT NULL "
-	"UNION SELECT unnest('{0.0.0.0/0,::/0}'::cidr[]) WHERE 'all' IN (TABLE word) "
+	"UNION SELECT net FROM part "
+	"WHERE NOT EXISTS (SELECT FROM closed WHERE closed.n < part.n AND closed.net && part.net) "
+	"UNION SELECT unnest('{0.0.0.0/0,::/0}'::cidr[]) WHERE 'all' IN (TABLE named) "
 	"UNION SELECT json_array_elements_text($1::json -> 'samenet')::cidr "
-	"WHERE 'samenet' IN (TABLE word)) "
+	"WHERE 'samenet' IN (TABLE named)) "
 	"SELECT net FROM admitted WHERE NOT net << ANY (TABLE admitted) ORDER BY 1";
+
+/*
+ * The first line of pg_hba.conf that a list of networks cannot express, and whether it rejects.
+ * Through the proxy, whose addresses are "proxy" of $1, each client gets what the proxy gets.  That
+ * is too much for a client that a rule rejects by its host name or for some sessions only, and for
+ * one that is admitted to fewer databases or roles.  Nodes and single superusers have more anyway.
+ */
+static const char bypassed_sql[] =
+	"WITH " RULES ", "
+	"own AS (SELECT * FROM rule WHERE net >>= ANY "
+	"(SELECT json_array_elements_text($1::json -> 'proxy')::inet)), "
+	"client AS (SELECT * FROM rule WHERE NOT rejects AND NOT 'replication' = ANY (database) "
+	"AND NOT (net <<= '127.0.0.0/8' OR net = '::1')) "
+	"SELECT line_number, rejects, n FROM rule r WHERE rejects AND address <> 'samehost' "
+	"AND (net IS NULL OR (NOT is_for_all AND masklen(net) > 0 AND n NOT IN (SELECT n FROM own))) "
+	"AND EXISTS (SELECT FROM client c WHERE c.n > r.n AND coalesce(c.net && r.net, true)) "
+	"UNION ALL SELECT c.line_number, false, c.n FROM client c, own "
+	"WHERE own.n IN (SELECT n FROM client) AND NOT (c.net = host(c.net)::cidr AND "
+	"c.user_name <@ ARRAY(SELECT rolname::text FROM pg_roles WHERE rolsuper)) "
+	"AND NOT EXISTS (SELECT FROM rule w WHERE NOT w.rejects AND (w.net >>= c.net OR w.n = own.n "
+	"AND c.n = own.n) AND ('all' = ANY (w.database) OR w.database @> own.database) "
+	"AND ('all' = ANY (w.user_name) OR w.user_name @> own.user_name)) ORDER BY 3 LIMIT 1";
 
 /*
  * What pg_hba.conf admits besides loopback addresses, nodes, superusers and the proxies' addresses
@@ -219,7 +266,7 @@ former_networks(const json_t *record)
 /*
  * Set *clients to the words of --clients, as a new array; NULL stands for the networks of
  * pg_hba.conf.  PostgreSQL sees only the proxy's address, so that file need not name the clients.
- * Then a new proxy admits all, and an existing one those that it has admitted so far.
+ * Then an existing proxy admits those that it has admitted so far, and a new one is refused.
  */
 static bool
 choose_clients(PGconn *conn, ProxyFiles *files, json_t **clients, Error *error)
@@ -261,12 +308,32 @@ choose_clients(PGconn *conn, ProxyFiles *files, json_t **clients, Error *error)
 	}
 	else
 	{
-		*clients = json_pack("[s]", "all");
-		proxy_record_set_clients(files->record, json_incref(*clients));
-		ctl_warn("pg_hba.conf names no clients, so this proxy admits clients from any address; "
-				 "restrict it with --clients");
+		error_set(error, "pg_hba.conf names no clients, so the proxy needs --clients");
+		error_hint(error, CLIENTS_HINT);
+		return false;
 	}
 	return true;
+}
+
+/* Can the proxy do with networks what pg_hba.conf does?  "input" is $1 of bypassed_sql. */
+static bool
+enforces_rules(PGconn *conn, const char *input, Error *error)
+{
+	PGresult *result = local_server_query(conn, bypassed_sql, input, error);
+	bool ok = result != NULL && PQntuples(result) == 0;
+
+	if (PQntuples(result) > 0)
+	{
+		error_set(error, "the proxy cannot enforce line %s of pg_hba.conf, so it needs --clients",
+				  PQgetvalue(result, 0, 0));
+		error_detail(error, "That line %s, but PostgreSQL sees only the proxy's address.",
+					 PQgetvalue(result, 0, 1)[0] == 't'
+						 ? "rejects a host name, or some databases or roles of a network"
+						 : "admits its clients to fewer databases or roles than the proxy");
+		error_hint(error, CLIENTS_HINT);
+	}
+	PQclear(result);
+	return ok;
 }
 
 static bool
@@ -276,21 +343,29 @@ read_clients(PGconn *conn, ProxyFiles *files, Error *error)
 	json_t *input;
 	PGresult *result;
 	char *text;
+	bool follows_rules;
 
 	if (!choose_clients(conn, files, &clients, error))
 		return false;
-	input = json_pack("{s:o*, s:[]}", "clients", clients, "samenet");
+	follows_rules = clients == NULL && !proxy_is_local(files->record);
+	input = json_pack("{s:o*, s:[], s:[]}", "clients", clients, "samenet", "proxy");
+	append_addresses(json_object_get(input, "proxy"), proxy_record_host(files->record));
 	subnets_append(json_object_get(input, "samenet"), AF_INET);
 	subnets_append(json_object_get(input, "samenet"), AF_INET6);
 	text = json_dumps(input, JSON_COMPACT);
 	json_decref(input);
 	if (text == NULL)
 		return error_set(error, "out of memory");
+	if (follows_rules && !enforces_rules(conn, text, error))
+	{
+		free(text);
+		return false;
+	}
 	result = local_server_query(conn, clients_sql, text, error);
 	free(text);
 	if (result == NULL)
 	{
-		error_hint(error, "--clients takes networks such as 10.0.0.0/24, \"samenet\" or \"all\".");
+		error_hint(error, CLIENTS_HINT);
 		return error_wrap(error, "could not determine the client networks");
 	}
 	files->clients = json_array();

@@ -286,11 +286,13 @@ static bool
 create_files(Setup *setup)
 {
 	bool is_existing = setup->ctl->flags[OPTION_EXISTING];
+	bool has_standby_names = false;
 	char *server_part = NULL;
 	bool ok;
 
-	if (!directory_is_writable(setup) || (is_existing && !existing_can_be_first(setup->ctl)) ||
-		!setup_ask(setup->ctl, &setup->answers) || !choose_backup(setup) ||
+	if (!directory_is_writable(setup) ||
+		(is_existing && !existing_can_be_first(setup->ctl, &has_standby_names)) ||
+		!setup_ask(setup->ctl, has_standby_names, &setup->answers) || !choose_backup(setup) ||
 		!setup_staging(setup->ctl, setup->path, setup->answers.repository, setup->dcs_password,
 					   &setup->staging) ||
 		(is_existing && (server_part = existing_describe(setup->ctl, &setup->answers)) == NULL))

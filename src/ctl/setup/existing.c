@@ -4,7 +4,8 @@
  *      What "patroni_ctl setup --existing" does with the running server.
  *
  * On the primary, the configuration file is derived from the server, and two roles are created.
- * No existing password, certificate or entry of pg_hba.conf changes, so clients are not affected.
+ * No existing password, certificate, address or entry of pg_hba.conf changes, so clients are not
+ * affected.  The server keeps its synchronous_standby_names, unless --synchronous yes replaces it.
  * The supervisor does the attach itself (supervisor/migration/attach.c).
  *
  * The public functions report their errors.
@@ -24,6 +25,7 @@
 #include "config/initial.h"
 #include "config/sample.h"
 #include "ctl/setup/existing_hba.h"
+#include "ctl/setup/existing_listen.h"
 #include "ctl/setup/setup_directories.h"
 #include "postgres/postgres_files.h"
 
@@ -181,15 +183,19 @@ existing_options_fit(const Ctl *ctl)
 		   ctl_refuse("--existing cannot be combined with --clients or --witness");
 }
 
-/* Can a configuration be derived from the server?  Checked before any question is asked. */
+/*
+ * Can a configuration be derived from the server?  Checked before any question is asked.  Sets
+ * *has_standby_names to whether its owner has set synchronous_standby_names.
+ */
 bool
-existing_can_be_first(const Ctl *ctl)
+existing_can_be_first(const Ctl *ctl, bool *has_standby_names)
 {
 	Server server;
 	Error error;
 	bool ok;
 
 	ok = open_first(ctl, &server, &error) || ctl_report(&error);
+	*has_standby_names = ok && fact(&server, FACT_SYNC_NAMES)[0] != '\0';
 	server_close(&server);
 	return ok;
 }
@@ -223,11 +229,21 @@ count_local_entries(const Server *server)
 	return count;
 }
 
+/* The number of standbys in a value of synchronous_standby_names (syncrep_gram.y). */
+static long
+count_required_standbys(const char *names)
+{
+	size_t before_list = strcspn(names, "(\"");
+
+	return names[before_list] == '(' ? strtol(names + strcspn(names, "0123456789"), NULL, 10) : 1;
+}
+
 static bool
 write_bootstrap(FILE *out, const Server *server, bool is_synchronous, Error *error)
 {
 	PGresult *parameters = local_server_query(server->conn, PARAMETERS_QUERY, NULL, error);
 	PGresult *slots = local_server_query(server->conn, SLOTS_TO_IGNORE_SQL, NULL, error);
+	const char *names = fact(server, FACT_SYNC_NAMES);
 	bool ok = parameters != NULL && slots != NULL;
 
 	fputs("\nbootstrap:  # used once; later: patroni_ctl edit-config\n"
@@ -237,10 +253,17 @@ write_bootstrap(FILE *out, const Server *server, bool is_synchronous, Error *err
 	for (int i = 0; i < PQntuples(parameters); i++)
 		fprintf(out, "        %s: \"%s\"\n", PQgetvalue(parameters, i, 0),
 				PQgetvalue(parameters, i, 1));
+	if (names[0] != '\0' && !is_synchronous)
+		ok &= write_text(out, "        synchronous_standby_names: ", names);
 	if (count_local_entries(server) < json_array_size(server->hba))
 		fputs("      " HBA_SHARED ":  # follows postgresql.pg_hba\n", out);
 	for (size_t i = count_local_entries(server); i < json_array_size(server->hba); i++)
 		ok &= write_text(out, "        - ", json_string_value(json_array_get(server->hba, i)));
+	if (names[0] != '\0' && is_synchronous)
+		fprintf(out,
+				"    synchronous_node_count: %ld  # as in synchronous_standby_names\n"
+				"    synchronous_mode_strict: true  # commits still wait if no standby is up\n",
+				count_required_standbys(names));
 	if (PQntuples(slots) > 0)
 		fputs("    ignore_slots:  # these existed before, and are not dropped\n", out);
 	for (int i = 0; i < PQntuples(slots); i++)
@@ -282,14 +305,16 @@ write_ident(FILE *out, const Server *server)
 static bool
 write_server(FILE *out, const Server *server, const SetupAnswers *answers, Error *error)
 {
-	const char *listen = strcmp(fact(server, FACT_LISTEN), "0.0.0.0") == 0 ? "0.0.0.0" : "*";
 	const char *data_directory = fact(server, FACT_DATA_DIRECTORY);
-	PGresult *programs = find_programs(server, error);
+	PGresult *programs;
+	char listen[256];
 	char parent[PATH_MAX];
 	char pgpass[PATH_MAX + SETUP_ANSWER_MAX + 16];
 	bool ok;
 
-	if (programs == NULL)
+	if (!existing_listen_derive(fact(server, FACT_LISTEN), answers->members, listen, sizeof(listen),
+								error) ||
+		(programs = find_programs(server, error)) == NULL)
 		return false;
 	snprintf(parent, sizeof(parent), "%s", data_directory);
 	snprintf(pgpass, sizeof(pgpass), "%s/.pgpass-%s", dirname(parent), answers->scope);
@@ -324,10 +349,13 @@ keeps_standby_names(const Server *server, const SetupAnswers *answers, Error *er
 {
 	const char *names = fact(server, FACT_SYNC_NAMES);
 
-	if (answers->is_synchronous || names[0] == '\0' || strchr(names, '*') != NULL)
+	if (answers->is_synchronous || names[0] == '\0')
 		return true;
+	if (strchr(names, '*') != NULL)
+		return printf("All members keep synchronous_standby_names = '%s'.\n", names) >= 0;
 	error_set(error, "synchronous_standby_names would block commits: the standbys get new names");
-	error_hint(error, "Use --synchronous yes, or reset that parameter first.");
+	error_hint(error, "Add --synchronous yes, so that the cluster chooses as many standbys itself, "
+					  "or use \"*\" in that parameter.");
 	return false;
 }
 
@@ -388,7 +416,7 @@ matches_server(const Settings *settings, const Server *server, Error *error)
 				  "the server's files are in \"%s\", but \"postgresql.config_dir\" is \"%s\"",
 				  server->config_directory, directory);
 	else
-		return true;
+		return existing_listen_check(fact(server, FACT_LISTEN), settings->listen_addresses, error);
 	error_hint(error, "Correct the configuration file on this node.");
 	return false;
 }

@@ -11,7 +11,7 @@
 #include "ctl/setup/setup_questions.h"
 
 extern bool existing_options_fit(const Ctl *ctl) MUST_CHECK;
-extern bool existing_can_be_first(const Ctl *ctl) MUST_CHECK;
+extern bool existing_can_be_first(const Ctl *ctl, bool *has_standby_names) MUST_CHECK;
 extern char *existing_describe(const Ctl *ctl, const SetupAnswers *answers);
 extern bool existing_is_member(const Settings *settings);
 extern bool existing_prepare(const Settings *settings, const Services *services) MUST_CHECK;

@@ -455,10 +455,11 @@ directories_are_apart(const SetupAnswers *answers, Error *error)
 /*
  * Fill in "answers".  With --force nothing is asked, and the defaults are those that existing
  * scripts rely on.  False: an option is wrong, which has been reported.  The end of the input ends
- * the program.
+ * the program.  "has_standby_names": an existing server has its own synchronous_standby_names, which
+ * only the option --synchronous replaces.
  */
 bool
-setup_ask(const Ctl *ctl, SetupAnswers *answers)
+setup_ask(const Ctl *ctl, bool has_standby_names, SetupAnswers *answers)
 {
 	bool is_existing = ctl->flags[OPTION_EXISTING];
 	bool is_citus = ctl->values[OPTION_CITUS] != NULL;
@@ -477,6 +478,7 @@ setup_ask(const Ctl *ctl, SetupAnswers *answers)
 	const Question synchronous = { OPTION_SYNCHRONOUS, "--synchronous",
 								   "Use synchronous replication (no data loss on failover)? (y/n)",
 								   "yes", check_yes_or_no };
+	bool keeps_names = has_standby_names && ctl->values[OPTION_SYNCHRONOUS] == NULL;
 	char yes_or_no[SETUP_ANSWER_MAX] = "";
 	Error error;
 
@@ -486,9 +488,10 @@ setup_ask(const Ctl *ctl, SetupAnswers *answers)
 		return ctl_report(&error);
 	if (!ask(ctl, &scope, answers->scope) || !ask(ctl, &members, answers->members) ||
 		(!is_existing && !ask(ctl, &clients, answers->clients)) ||
-		!ask(ctl, &synchronous, yes_or_no) || !ask_repository(ctl, answers->repository))
+		(!keeps_names && !ask(ctl, &synchronous, yes_or_no)) ||
+		!ask_repository(ctl, answers->repository))
 		return false;
-	answers->is_synchronous = is_yes(yes_or_no);
+	answers->is_synchronous = !keeps_names && is_yes(yes_or_no);
 	answers->is_secure = is_secure;
 	return (take_nodes(ctl, answers, &error) && directories_are_apart(answers, &error)) ||
 		   ctl_report(&error);

@@ -30,6 +30,6 @@ typedef struct SetupAnswers
 } SetupAnswers;
 
 extern bool setup_check_clients(const char *answer, Error *error);
-extern bool setup_ask(const Ctl *ctl, SetupAnswers *answers) MUST_CHECK;
+extern bool setup_ask(const Ctl *ctl, bool has_standby_names, SetupAnswers *answers) MUST_CHECK;
 
 #endif /* PATRONI_CTL_SETUP_QUESTIONS_H */
