@@ -147,9 +147,13 @@ setup('groups', '', qw(--force --citus shop --members), 'c1=127.0.0.1,127.0.0.2'
 is(join(' ', text('groups.yml') =~ /^  - "127[.]0[.](.*)"$/mg), '0.1 1.1 2.1 0.2 1.2', 'five Citus nodes from all groups vote');
 like(($cluster->run_supervisor('--print', "$base/groups.yml"))[1], qr/^(?=.*name: "?c1)(?=.*citus:.*group: 0).*node_conninfo: .?sslmode=verify-full/s, 'a node finds its name and group');
 
-# --- scripts that predate --secure ---
+# --- the weak profile ---
 
-like(setup('plain', '', '--force', '--members', $three), qr/^0 .*Warning: without --secure/s, '--force alone warns');
+like(setup('forced', '', '--force', '--members', $three), qr/^0 .*the cluster's CA/s, '--force alone writes the secure profile');
+like(text('forced.yml'), qr/^(?=.*certfile)(?=.*hostssl all all samenet)(?=.*postgres,replicator\S* all reject)/s, 'with HTTPS, TLS and a restricted superuser');
+like(setup('forced', '', qw(--force --insecure)), qr/^1 .*was not created with --insecure/s, '--insecure is not silently ignored');
+like(setup('none', '', qw(--force --insecure --secure --members), $three), qr/^1 .*cannot be combined/s, 'and contradicts --secure');
+like(setup('plain', '', qw(--force --insecure --members), $three), qr/^0 .*Warning: with --insecure/s, '--insecure warns');
 is(files('plain'), 'plain.crt plain.key plain.yml', 'and creates one shared certificate');
 is(mode('plain.key') . ' ' . mode('plain.yml'), '600 600', 'nobody else can read key and file');
 like(text('plain.yml'), qr/scope: "batman".*sslmode: verify-ca.*"host all,replication all 127.0.0.3\/32 .*"host all all samenet /s, 'with the former settings');

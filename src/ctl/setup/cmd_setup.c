@@ -1104,7 +1104,7 @@ print_new_files(const Setup *setup)
 		puts("If they already run this cluster, do not overwrite their files. Replace this node "
 			 "instead:\nsee \"Replacing a node\" in docs/operations.md.");
 	if (!setup->is_secure)
-		warn("without --secure, the REST API uses plain HTTP, TLS is optional for clients, and the "
+		warn("with --insecure, the REST API uses plain HTTP, TLS is optional for clients, and the "
 			 "superuser can log in from all client networks. See docs/security.md");
 }
 
@@ -1220,6 +1220,9 @@ set_up(Setup *setup)
 	if (ctl->flags[OPTION_SECURE] && !setup->is_secure)
 		return ctl_refuse("%s was not created with --secure, and setup does not change it. To "
 						  "secure an existing cluster, see docs/security.md",
+						  setup->path);
+	if (ctl->flags[OPTION_WEAK_PROFILE] && setup->is_secure)
+		return ctl_refuse("%s was not created with --insecure, and setup does not change it",
 						  setup->path);
 	if (ctl->flags[OPTION_EXISTING] && existing_is_member(&setup->settings))
 		return puts("The running server is a member already.") >= 0;

@@ -463,8 +463,7 @@ setup_ask(const Ctl *ctl, bool has_standby_names, SetupAnswers *answers)
 {
 	bool is_existing = ctl->flags[OPTION_EXISTING];
 	bool is_citus = ctl->values[OPTION_CITUS] != NULL;
-	bool is_secure =
-		ctl->flags[OPTION_SECURE] || is_existing || is_citus || !ctl->flags[OPTION_FORCE];
+	bool is_secure = !ctl->flags[OPTION_WEAK_PROFILE];
 	const Question scope = { OPTION_SCOPE, "--scope", "Name of the cluster",
 							 is_secure ? "cluster1" : "batman", check_scope };
 	const Question members = { OPTION_MEMBERS, "--members",
@@ -484,6 +483,8 @@ setup_ask(const Ctl *ctl, bool has_standby_names, SetupAnswers *answers)
 
 	memset(answers, 0, sizeof(*answers));
 	error_clear(&error);
+	if (!is_secure && (ctl->flags[OPTION_SECURE] || is_existing || is_citus))
+		return ctl_refuse("--insecure cannot be combined with --secure, --existing or --citus");
 	if (!take_options(ctl, answers, &error))
 		return ctl_report(&error);
 	if (!ask(ctl, &scope, answers->scope) || !ask(ctl, &members, answers->members) ||

@@ -685,7 +685,8 @@ setup_sites(const Ctl *ctl, const char *path)
 			ctl, "A second site needs --site, --second-site, --members and --witnesses.");
 	if (ctl->values[OPTION_SCOPE] != NULL || ctl->values[OPTION_SYNCHRONOUS] != NULL ||
 		ctl->values[OPTION_PORT] != NULL || ctl->flags[OPTION_SECURE] ||
-		ctl->flags[OPTION_EXISTING] || ctl->flags[OPTION_WITNESS])
+		ctl->flags[OPTION_WEAK_PROFILE] || ctl->flags[OPTION_EXISTING] ||
+		ctl->flags[OPTION_WITNESS])
 		return ctl_usage_error(
 			ctl, "A second site has the settings of the first, and takes no other options.");
 	if (ctl->values[OPTION_CLIENTS] != NULL &&
