@@ -241,7 +241,7 @@ const Setting setting_table[] = {
 
 	/* PostgreSQL */
 	{ "postgresql", "listen", IS(TEXT), FILE_ONLY, ENV, NEEDS(RESTART),
-	  DOC("Sets `listen_addresses` and `port`.", .type = "`address[,address]:port`", .initial = "all addresses, 5432, on a node in `members`") },
+	  DOC("Sets `listen_addresses` and `port`. With the built-in DCS, `{host}` stands for this node's address in `members`.", .type = "`address[,address]:port`", .initial = "all addresses, 5432, on a node in `members`") },
 	{ "postgresql", "connect_address", IS(TEXT), FILE_ONLY, ENV,
 	  DOC("Where other members and clients reach PostgreSQL.", .type = "`host:port`", .initial = "from `members`, else `listen`") },
 	{ "postgresql", "proxy_address", IS(TEXT), FILE_ONLY, ENV, DOC("Published as `proxy_url`.", .type = "`host:port`") },
@@ -360,7 +360,7 @@ const Setting setting_table[] = {
 	{ "bootstrap", "attach_only", IS(BOOL), DEFAULT("false"), NEEDS(BOOTSTRAP),
 	  DOC("A node without data never creates the cluster. It waits until an [existing server](../adopt-existing.md) is attached.") },
 	{ "bootstrap", "initdb", IS(OPTIONS), NEEDS(BOOTSTRAP),
-	  DOC("Options of `initdb`. Without `locale`, the supervisor's `LANG` or `LC_ALL` applies.") },
+	  DOC("Options of `initdb`. The defaults are `data-checksums`, `auth-local: peer` and `auth-host: scram-sha-256`; `data-checksums: false` and `auth: trust` turn them off. Without `locale`, the supervisor's `LANG` or `LC_ALL` applies.") },
 	{ "bootstrap", "method", IS(TEXT), DEFAULT("initdb"), NEEDS(BOOTSTRAP),
 	  DOC("Name of a section of `bootstrap` whose `command` [restores a backup](backup-tools.md#point-in-time-recovery).") },
 	{ "bootstrap", "post_bootstrap", IS(COMMAND), OLD_NAMES("post_init"), NEEDS(BOOTSTRAP),
@@ -393,8 +393,7 @@ const Setting setting_table[] = {
 	  DOC("Cipher list for TLS 1.2, the oldest version accepted.", .initial = "OpenSSL's") },
 	{ "restapi", "plain_http_checks", IS(BOOL),
 	  DOC("With HTTPS, also serve health checks and `/metrics` [over plain HTTP](rest.md#plain-http-on-an-https-port) on the same port.") },
-	{ "restapi", "protect_config", IS(BOOL),
-	  DOC("Show the configuration only to [clients that may change it](rest.md#protecting-the-configuration).") },
+	{ "restapi", "protect_config", ALWAYS_ON("secrets are always masked for clients without a login") },
 	{ "restapi", "ui", IS(BOOL), DEFAULT("on"), DOC("Serve the [web UI](../web-ui.md) and `/overview`.") },
 	{ "restapi", "http_extra_headers", IS(MAP), ENV, DOC("Extra response headers.") },
 	{ "restapi", "https_extra_headers", IS(MAP), ENV,

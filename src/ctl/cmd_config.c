@@ -21,6 +21,7 @@
 #include "base/file.h"
 #include "base/privilege.h"
 #include "cluster/sync_mode.h"
+#include "config/mask.h"
 #include "config/setting_units.h"
 #include "ctl/admit.h"
 #include "ctl/backup/backup.h"
@@ -303,6 +304,7 @@ refuse_mistakes(Ctl *ctl, const CtlCluster *cluster, const json_t *config, const
 	ConfigProblems problems;
 	ConfigProblems old;
 	Error error;
+	char masked[64] = "";
 	bool is_refused;
 
 	error_clear(&error);
@@ -333,7 +335,8 @@ refuse_mistakes(Ctl *ctl, const CtlCluster *cluster, const json_t *config, const
 	dynamic_warn_overridden(config, cluster->groups[0].config, ctl->document, &problems);
 	if (problems.count > 0)
 		program = client_program(ctl, cluster);
-	is_refused = is_refused && program != CTL_PROGRAM_PATRONI;
+	is_refused = is_refused && (program != CTL_PROGRAM_PATRONI ||
+								mask_find(config, cluster->groups[0].config, masked, sizeof(masked)));
 	for (int i = 0; i < problems.count; i++)
 	{
 		const ConfigProblem *problem = &problems.items[i];

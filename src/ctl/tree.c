@@ -553,7 +553,11 @@ static const CtlOption setup_options[] = {
 	  "With --citus: the nodes of one worker group, as in --members; can be repeated", NULL, true },
 	{ OPTION_SECURE, "--secure", NULL,
 	  "Create a CA and node certificates, require TLS, and admit the superuser from members only. "
-	  "This is the default without --force",
+	  "This is the default",
+	  NULL, false },
+	{ OPTION_WEAK_PROFILE, "--insecure", NULL,
+	  "Serve the REST API over plain HTTP, make TLS optional for clients, and admit the superuser "
+	  "from their networks",
 	  NULL, false },
 	{ OPTION_EXISTING, "--existing", NULL,
 	  "Attach to the server that is running on this host, without a restart", NULL, false },
@@ -580,10 +584,7 @@ static const CtlOption setup_options[] = {
 	{ OPTION_AUTOMATIC_FAILOVER, "--automatic-site-failover", NULL,
 	  "With --second-site: the standby site takes over by itself, which loses the latest commits",
 	  NULL, false },
-	{ OPTION_FORCE, "--force", NULL,
-	  "Ask no questions. Without --secure, --existing or --citus, a new cluster then has a REST "
-	  "API with plain HTTP, and TLS is optional for clients",
-	  NULL, false },
+	{ OPTION_FORCE, "--force", NULL, "Ask no questions", NULL, false },
 	HELP,
 	END,
 };

@@ -87,7 +87,7 @@ const ACTIONS = {
 		verb: 'Log in',
 		question: 'Log in to this member?',
 		consequences: ['Its events and replication slots become visible.', 'The login lasts until you reload or close this page.'],
-		request: { method: 'GET', path: 'overview' },
+		request: { method: 'GET', path: 'config' },
 	}),
 	'cancel-switchover': (member, members, { health: { leader } }) => ({
 		verb: 'Cancel switchover',
@@ -109,14 +109,9 @@ let acceptedHeaders;	// those of the last request that succeeded; kept in memory
 /* With credentials, a browser answers a wrong password with its own dialog; but a client certificate needs them. */
 const credentialsMode = login => login?.asks_for_certificate === false ? 'omit' : 'same-origin';
 
-/* GET /overview, with the last accepted password while it is valid.  "login" is from the previous overview, if any. */
-export async function getOverview(login, signal) {
-	const response = await fetch('overview', { cache: 'no-store', credentials: credentialsMode(login), headers: acceptedHeaders, signal });
-
-	if (!acceptedHeaders || ![401, 403].includes(response.status))
-		return response;
-	acceptedHeaders = undefined;
-	return getOverview(login, signal);
+/* GET /overview, with the last accepted password.  "login" is from the previous overview, if any. */
+export function getOverview(login, signal) {
+	return fetch('overview', { cache: 'no-store', credentials: credentialsMode(login), headers: acceptedHeaders, signal });
 }
 
 /* A button that opens the dialog of an action; "member" is optional. */

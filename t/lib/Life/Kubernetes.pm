@@ -278,6 +278,7 @@ sub enable_backups
 	my ($self, $pod) = @_;
 
 	$self->admin('[ -e s3 ] || start_s3');
+	$self->{passphrases}{ $self->scope } //= 'saved-outside-the-cluster';
 	$self->on($pod, $self->with_repository('Changing passwords', 'patroni_ctl backup enable'), prints => qr/Success/);
 	return $self->{passphrases}{ $self->scope } = $self->on($pod, $self->page('Backups', 'patroni_ctl backup key'));
 }
