@@ -91,7 +91,7 @@ like(enable('derived'), qr/^0 .*Success.*a retired password yields the passphras
 my $read_only = PatroniCluster::make_directory("$cluster->{base}/read_only");
 system('cp', '-p', (grep { -f } glob "$node->{directory}/patroni*"), $read_only) == 0 or die "could not copy the configuration\n";
 chmod 0500, $read_only;
-my $unstored = $cluster->run_on($node, PatroniCluster::as_user(), qw(patroni_ctl -c), $node->{yaml} =~ s/.*\//$read_only\//r,
+my $unstored = $cluster->run_on($node, qw(patroni_ctl -c), $node->{yaml} =~ s/.*\//$read_only\//r,
 	qw(backup enable --force --repository), $path{rotated});
 chmod 0700, $read_only;
 like($unstored, qr/^1 .*cannot store a new passphrase.*PGBACKREST_REPO1_CIPHER_PASS/s, 'a script gets no passphrase that nobody would have');

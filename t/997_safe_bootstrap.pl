@@ -55,7 +55,7 @@ $node->soon_logs('a reload refuses a placeholder', qr/CHANGE_ME placeholder.*kee
 is($node->rest('/reload', method => 'POST', auth => 'admin:CHANGE_ME_REST')->{status}, 403, '... which gives no access');
 like($node->ctl('list'), qr/^0 .*Leader/s, 'patroni_ctl still works with that file');
 $node->stop;
-like($node->{cluster}->run_on($node, PatroniCluster::as_user(), 'patroni_supervisor', @$_, $node->{yaml}),
+like($node->{cluster}->run_on($node, 'patroni_supervisor', @$_, $node->{yaml}),
 	qr/^[1-9].*restapi.authentication.password.*CHANGE_ME placeholder/s, "patroni_supervisor @$_ refuses it")
   for ['--validate'], ['--check-migration'], [];
 
@@ -80,7 +80,8 @@ SKIP:
 	my $get_pid = 'systemctl show --value -p MainPID patroni_supervisor@main';
 
 	$hosts->boot(1);
-	$hosts->on(1, 'cat > /root/services', input => PatroniCluster::slurp('compat/services.sh'));
+	# The host's own copy of a container's policy would forbid the restart, as in DebianPatroni.pm.
+	$hosts->on(1, 'rm -f /usr/sbin/policy-rc.d; cat > /root/services', input => PatroniCluster::slurp('compat/services.sh'));
 	$hosts->on(1, "patroni_ctl setup --force --members 10.0.0.1 && cp $file /root/original.yml");
 	$hosts->wait_for('the cluster runs', sub { $hosts->run_on(1, 'sleep 1; patroni_ctl list') =~ /Leader +\| running/ });
 	my $pid = $hosts->on(1, $get_pid);

@@ -224,7 +224,7 @@ renew(Ctl *ctl, Error *error)
 			printf("This configuration has no certificate from \"setup\" to renew.\n");
 			return true;
 		}
-		error_set(error, "this configuration does not use a CA created by \"setup --secure\"");
+		error_set(error, "this configuration does not use a CA created by \"setup\"");
 		error_hint(error, "Name the member's file with -c, or see docs/security.md for other "
 						  "certificates.");
 		return false;

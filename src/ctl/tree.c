@@ -959,7 +959,7 @@ const CtlCommand ctl_commands[] = {
 	  .help = "Print the connection string of a member, or one for applications.\n"
 			  "Without options, it is that of the leader. With --driver, it lists all members of "
 			  "both sites, or of the Citus coordinator, and further settings go to standard "
-			  "error. It has verify-full only with a member's file from \"setup --secure\".\n"
+			  "error. It has verify-full only with a member's file from \"setup\".\n"
 			  "See docs/connecting.md#connection-strings.",
 	  .arguments = CLUSTER, .most = 1, .has_scope = true,
 	  .options = dsn_options, .run = command_dsn,
@@ -1085,7 +1085,7 @@ const CtlCommand ctl_commands[] = {
 	  .examples = "patroni_ctl remove demo" },
 	{ .name = "renew-certificate",
 	  .help = "Renew the certificate of this node.\n"
-			  "Run it as root on each node of a cluster from \"setup --secure\". It creates a "
+			  "Run it as root on each node of a cluster from \"setup\". It creates a "
 			  "new key, signs it with the cluster's CA and reloads the member. No connection is "
 			  "interrupted.\n"
 			  "See docs/security.md#renewing-certificates.",

@@ -118,7 +118,7 @@ sub create_cluster
 	follow($_, 'systemctl disable') for @nodes;
 
 	section('quickstart', 'Set up the first node');
-	follow(1, 'patroni_ctl setup --secure', add => $options, prints => 'Started. A new cluster is initialized once all of its nodes are up.');
+	follow(1, 'patroni_ctl setup --scope', add => $options, prints => 'Started. A new cluster is initialized once all of its nodes are up.');
 	follow(1, 'patroni_ctl setup', input => "y\n");
 
 	section('quickstart', 'Set up the other nodes');

@@ -83,8 +83,7 @@ patroni_worker_main(Datum argument)
 
 	pqsignal(SIGTERM, SignalHandlerForShutdownRequest);
 	BackgroundWorkerUnblockSignals();
-	if (!shared_attach())
-		elog(FATAL, "the shared memory is of another release");
+	shared_attach();
 	publish(GetConfigOption("command_worker.snapshot", false, false));
 	while (!ShutdownRequestPending)
 	{

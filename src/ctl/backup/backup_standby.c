@@ -58,7 +58,7 @@ static bool
 find_certificates(Transfer *transfer, Error *error)
 {
 	return certificate_files_of(&transfer->files, transfer->agent->session->ctl->document) ||
-		   error_set(error, "member \"%s\" has no certificate from \"patroni_ctl setup --secure\"",
+		   error_set(error, "member \"%s\" has no certificate from \"patroni_ctl setup\"",
 					 transfer->agent->settings.name);
 }
 

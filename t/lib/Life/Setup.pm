@@ -114,7 +114,7 @@ sub set_up_others
 sub quick_start
 {
 	my ($self, @hosts) = @_;
-	my $command = $self->manual('quickstart#Set up the first node', 'patroni_ctl setup --secure', $self->addresses(1 .. 3) => $self->addresses(@hosts));
+	my $command = $self->manual('quickstart#Set up the first node', 'patroni_ctl setup --scope', $self->addresses(1 .. 3) => $self->addresses(@hosts));
 
 	$command .= " --port $PORTS[0] --rest-port $PORTS[1] --dcs-port $PORTS[2]" if @PORTS;
 	$self->install($_) for @hosts;
