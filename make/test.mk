@@ -137,9 +137,9 @@ pure: $(call objects,$(PURE_OBJS))
 layering: $(call objects,$(CTL_OBJS) $(CTL_MAIN))
 	@scripts/layering.sh $(LIBRARY_OBJS) $(MAIN_OBJS) $(STUB_OBJS) $(WORKER_OBJS)
 
-# What only it can find: a change to an extension script that has been released.
+# What only it can find: a change to an extension script or a fixture of a release.
 released:
-	@scripts/tally.sh 'released extension scripts' sha256sum --check --quiet test/released-scripts.sha256
+	@scripts/tally.sh 'released scripts and fixtures' sha256sum --check --quiet test/released-scripts.sha256
 
 # What only it can find: a header that needs another one included before it.
 headers:
