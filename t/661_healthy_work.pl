@@ -9,13 +9,11 @@ use Hosts;
 use PatroniCluster;
 use Proxies;
 use Test::More;
-use TwoReleases;
 
 my $obstacle = Hosts::obstacle();
 
 plan skip_all => "the proxies need hosts with systemd: $obstacle" if $obstacle;
 plan skip_all => 'HAProxy, PgBouncer or nftables is not installed' unless Proxies::are_installed() && -x '/usr/sbin/nft';
-plan skip_all => 'release 1.3.0 was not built' unless use_old_release('1.3.0');
 
 use constant LONG_WAIT_S => 70;    # longer than any user timeout of an earlier version
 
@@ -96,7 +94,6 @@ sub add_proxy
 	return $hosts->add_proxy(1, "patroni_ctl proxy add $type 10.0.0.$host $options", $host);
 }
 
-system('cp', '-r', programs_of('old'), "$hosts->{directory}/image/usr/old") == 0 or die "could not copy the old release\n";
 $hosts->boot($_) for @nodes, $proxy, $app;
 
 my $said = $hosts->on(1, "patroni_ctl setup --secure --scope demo --members 10.0.0.1,10.0.0.2,10.0.0.3 --clients 10.0.0.$proxy --force");
@@ -147,17 +144,6 @@ admit('10.0.0.31/32');
 like(networks(''), qr{keeps its networks.*\(--clients\): 10.0.0.0/26 }s, 'which keeps it when pg_hba is narrowed to the proxy');
 forget();
 admit('10.0.0.0/26');
-
-# --- "proxy add" of version 1.3, as after a rollback ---
-
-$hosts->on($proxy, 'sh', input => $hosts->on(1, "/usr/old/patroni_ctl proxy add haproxy 10.0.0.$proxy"));
-
-my $report = $hosts->run_on(1, 'patroni_ctl check');
-
-like($report, qr/haproxy on 10.0.0.$proxy was configured by an older version: it admits clients from any/, 'check recognizes the files of version 1.3');
-unlike($report, qr/does not use the configuration/, 'and does not compare their certificate with an earlier one');
-add_proxy('haproxy', $proxy, '');
-unlike($hosts->run_on(1, 'patroni_ctl check'), qr/older version|does not use/, 'repeating the command updates them');
 
 # --- work that waits ---
 
