@@ -118,9 +118,11 @@ $hosts->sql($leader, q{SET ROLE app; CREATE TABLE doc (x text); CREATE TABLE loa
 $hosts->on($_, 'cat > /etc/haproxy/local.cfg', input => "global\n setenv CONNECT_TIMEOUT 2s\n") for $proxy, $app;
 for my $type (qw(haproxy pgbouncer))
 {
-	my $messages = add_proxy($type, $proxy, $type eq 'haproxy' ? '' : '--databases app');
+	my $options = $type eq 'haproxy' ? '' : '--databases app';
 
-	like($messages, qr/WARNING - pg_hba.conf names no clients.*any address/, "a new $type admits all clients, with a warning");
+	like($hosts->run_on(1, "patroni_ctl proxy add $type 10.0.0.$proxy $options"), qr/^1 .*names no clients.*--clients/s, "a new $type needs its clients");
+	my $messages = add_proxy($type, $proxy, "$options --clients all");
+
 	$route{$type} = ($messages =~ /connect with: (.*)/)[0] . ' dbname=app user=app';
 }
 for my $host (@nodes)
@@ -136,8 +138,7 @@ sub forget { return $hosts->on(1, 'patroni_ctl proxy remove haproxy 10.0.0.31');
 admit('10.0.0.31/32', '10.0.0.32/32');
 like(networks(''), qr{only single addresses.*\(--clients\): 10.* 10.0.0.32/32 }s, 'another address is taken for a client, with a warning');
 forget();
-like(networks('--virtual-ip 10.0.0.100'), qr{\(--clients\): 0.0.0.0/0}, 'but not if it can be the second host of a pair');
-forget();
+like(networks('--virtual-ip 10.0.0.100'), qr/^1 .*names no clients/s, 'but not if it can be the second host of a pair');
 admit('10.0.0.0/26');
 like(networks(''), qr{^0 (?!.*WARNING).*\(--clients\): 10.0.0.0/26 }s, 'a network of pg_hba restricts the proxy');
 admit('10.0.0.31/32');
