@@ -65,7 +65,6 @@ data:
     bootstrap:
       dcs:
         failsafe_mode: true             # the primary stays writable while the API server is down
-        keep_logical_slots: true
         postgresql:
           parameters:
             shared_buffers: 512MB

@@ -213,12 +213,16 @@ edit_config({ ignore_slots => [ { name => 'mine', type => 'physical' } ],
 $leader->soon_logs('a permanent slot with the name of a member is refused, in the log',
 	qr/permanent logical slot "$goes_slot" has the name of the slot of member/, $offset);
 $leader->sql(q{SELECT pg_create_physical_replication_slot(name) FROM (VALUES ('mine'), ('stranger')) v (name)});
-$cluster->wait_for('a slot that belongs to nobody is dropped', sub { slots_of($leader) !~ /stranger/ });
-like(slots_of($leader), qr/^mine$/m, 'one that ignore_slots names stays');
+$cluster->soon('an undeclared slot is copied', sub { slots_of($standby) =~ /stranger/ });
+$leader->sql(q{SELECT pg_drop_replication_slot('stranger')});
+unlike(slots_of($standby), qr/^mine$/m, 'an ignored one is not');
+like(slots_of($leader), qr/^mine$/m, 'but it stays');
 is(slot($leader, 'mine', 'kind'), 'ignored', 'and patroni.slot says why');
 
 # the physical slot on a standby goes with the leader's, also without a consumer
 edit_config({ slots => { map { $_ => undef } 'feed', 'sub', $goes_slot } });
+$leader->wait_for_sql(q{SELECT count(*) = 2 FROM patroni.slot WHERE name IN ('feed', 'sub') AND kind = 'kept' AND NOT active});
+$leader->sql("SELECT pg_drop_replication_slot('$_')") for qw(feed sub);
 $cluster->wait_for('the physical slot is everywhere', sub { slots_of($leader) =~ /archive/ && slots_of($standby) =~ /archive/ });
 my $begin = $leader->sql('SELECT pg_current_wal_lsn()');
 $leader->sql(q{INSERT INTO writes SELECT -g, 0 FROM generate_series(1, 1000) g; CHECKPOINT});

@@ -11,7 +11,7 @@ my $repl_password = "hand made $$";
 my $cluster = PatroniCluster->new('existing', members => 3,
 	parameters => { max_connections => 60, wal_level => 'logical' },
 	# the old standby streams by this slot until it is a member
-	dcs => { ttl => 15, ignore_slots => [ { name => 'left_hand' } ] },
+	dcs => { ttl => 15 },
 	config => sub {
 		my ($node, $config) = @_;
 		my $users = $config->{postgresql}{authentication};
@@ -148,10 +148,8 @@ isnt(($cluster->run_supervisor(@generate))[0], 0, 'once');
 my $text = PatroniCluster::slurp($generated);
 like($text, qr/^ +max_connections: "60"$/m, 'with what the cluster has to say');
 like($text, qr/^ +data_dir: "\Q$one->{data_directory}\E"$/m, 'where the data is');
-like($text, qr/^ +- name: "left_hand"$/m, 'and the slot of the standby');
-like($text, qr/^ +keep_logical_slots: true/m, 'a logical slot is kept');
-unlike($text, qr/connector/, '... and not ignored');
-like($text, qr/^ +username: "streamer"/m, 'and its user');
+unlike($text, qr/left_hand|connector/, 'no slot is ignored');
+like($text, qr/^ +username: "streamer"/m, 'it has the user of the standby');
 $text =~ s/hosts: "FIXME"/hosts: "127.0.0.1:$cluster->{etcd_port}"/;
 $text =~ s/"FIXME"/"filled in"/g;
 PatroniCluster::spew($generated, $text);
@@ -225,9 +223,8 @@ unlike(PatroniCluster::slurp($_), qr/\Q$repl_password\E/, "the password is not i
   for conf($two, 'postgresql.conf'), "$two->{data_directory}/postgresql.auto.conf";
 unlike($_->log_text, qr/copying from|pg_basebackup/, "$_->{name}: nothing was copied") for $one, $two;
 $one->soon_true('it has a slot of its own', "SELECT active FROM pg_replication_slots WHERE slot_name = 'node2'");
-($status, $out, $err) = $cluster->patroni_ctl('edit-config', $cluster->{scope}, '--force', '-s', 'ignore_slots=null');
-is($status, 0, 'the old slot is not needed any more') or diag("$out$err");
-$one->soon_true('it is dropped', "SELECT count(*) = 0 FROM pg_replication_slots WHERE slot_name = 'left_hand'");
+$one->soon_true('its former slot is kept', "SELECT kind = 'kept' AND NOT active FROM patroni.slot WHERE name = 'left_hand'");
+$one->sql("SELECT pg_drop_replication_slot('left_hand')");
 $cluster->switch_to($two);
 $cluster->wait_until_streaming(nodes => [ $one, $two ]);    # a switchover works
 

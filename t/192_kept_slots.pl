@@ -1,4 +1,4 @@
-# With keep_logical_slots and nothing declared, a subscriber and pg_recvlogical miss no change through
+# With nothing declared, a subscriber and pg_recvlogical miss no change through
 # crashes, switchovers, failovers and clones.  A slot that its owner drops is dropped everywhere.
 #
 # PATRONI_TEST_LONG=1 makes 20 such events with three members, instead of 4 with two.
@@ -14,7 +14,7 @@ my @events = $ENV{PATRONI_TEST_LONG}
 	clone failover crash clone rolling failover failover crash failover switchover)
   : qw(crash failover clone switchover);
 my $cluster = PatroniCluster->new('kept', members => $ENV{PATRONI_TEST_LONG} ? 3 : 2,
-	parameters => { wal_level => 'logical' }, dcs => { SHORT_LEASE, keep_logical_slots => JSON::PP::true });
+	parameters => { wal_level => 'logical' }, dcs => { SHORT_LEASE });
 my $subscriber = PatroniCluster->new('subscriber', members => 1, parameters => { wal_retrieve_retry_interval => '500ms' });
 
 $_->start for $cluster, $subscriber;
@@ -105,9 +105,7 @@ measured(sprintf '%d events, %d changes', scalar @events, scalar @written);
 wait_until_copied();
 $cluster->stop_beside('consumer');
 $leader->wait_for_sql(q{SELECT NOT active FROM pg_replication_slots WHERE slot_name = 'feed'});
-$leader->sql(q{SELECT pg_create_physical_replication_slot('stranger')});
-$leader->wait_for_sql(q{SELECT count(*) = 0 FROM pg_replication_slots WHERE slot_name = 'stranger'});
-is(logical_slots($leader), 2, 'an unused logical slot outlasts an unused physical one');
+is(logical_slots($leader), 2, 'the unused slot is kept');
 
 $subscriber->leader->sql('DROP SUBSCRIPTION sub');
 is(($cluster->patroni_ctl('pause', $cluster->{scope}, '--wait'))[0], 0, 'the other slot is dropped in a pause');

@@ -35,14 +35,6 @@ sub start_consumer
 	return $file;
 }
 
-# --- check warns of a slot that would be dropped ---
-
-start_consumer('foreign', 'undeclared');
-$primary->wait_for_sql(q{SELECT kind = 'foreign' FROM patroni.slot WHERE name = 'undeclared'});
-like(join('', ($cluster->patroni_ctl('check'))[ 1, 2 ]), qr/slot "undeclared" is dropped when.*keep_logical_slots=true/s, 'check names a slot that is not kept');
-$cluster->stop_beside('foreign');
-$primary->wait_for_sql(q{SELECT count(*) = 0 FROM pg_replication_slots WHERE slot_name = 'undeclared'});
-
 # --- a consumer whose slot stays behind gets all changes first ---
 
 sub catches_up
@@ -82,7 +74,6 @@ $cluster->stop_beside('vacuum');
 
 # --- slots with two_phase or failover are copied too, and a copy survives a crash of the primary ---
 
-$cluster->edit_config({ keep_logical_slots => JSON::PP::true });
 $cluster->settle;
 create_slot('feed', ', false, true' . ($has_failover_slots ? ', true' : ''));
 $primary->sql(q{BEGIN; INSERT INTO t VALUES (1); PREPARE TRANSACTION 'p'});
@@ -135,6 +126,8 @@ $cluster->is_soon(sub { $standby->sql(q{SELECT count(*) FROM pg_replication_slot
 # --- an invalidated slot ---
 
 $cluster->edit_config({ slots => undef });
+$primary->wait_for_sql(q{SELECT kind = 'kept' FROM patroni.slot WHERE name = 'archive'});
+$primary->sql(q{SELECT pg_drop_replication_slot('archive')});
 create_slot('stalled');
 $primary->sql($_) for 'ALTER SYSTEM SET max_slot_wal_keep_size = 0', 'ALTER SYSTEM SET wal_keep_size = 0', 'SELECT pg_reload_conf()';
 $cluster->wait_for('the slot is invalidated', sub {

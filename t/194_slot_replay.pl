@@ -6,7 +6,7 @@ use warnings;
 use PatroniCluster;
 use Test::More;
 
-my $cluster = PatroniCluster->new('replay', members => 2, parameters => { wal_level => 'logical' }, dcs => { keep_logical_slots => JSON::PP::true });
+my $cluster = PatroniCluster->new('replay', members => 2, parameters => { wal_level => 'logical' });
 
 $cluster->start;
 my $leader = $cluster->settle;

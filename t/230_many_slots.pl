@@ -38,7 +38,6 @@ sub count_slots
 }
 
 $primary->sql(q{SELECT pg_create_physical_replication_slot('belongs_to_another_tool_500')});
-$primary->sql(q{SELECT pg_create_physical_replication_slot('unwanted')});
 
 # The first slot in the list can never be created.
 my $begin = time;
@@ -49,8 +48,7 @@ measured(sprintf '%d slots were created in %.0f s', $n_slots, time - $begin);
 $cluster->edit_config({ slots => \%slots });
 $cluster->is_soon(sub { scalar grep { /^(feed|keep)_/ } keys %{ $cluster->key_json('status')->{slots} } },
 	$n_slots, 'and publishes their positions', every_ms => 500);
-$cluster->is_soon(sub { $primary->sql(q{SELECT string_agg(slot_name, ',') FROM pg_replication_slots WHERE slot_name ~ '^(unwanted|belongs)'}) },
-	'belongs_to_another_tool_500', 'the last entry of ignore_slots protects its slot');
+is($primary->sql(q{SELECT kind FROM patroni.slot WHERE name = 'belongs_to_another_tool_500'}), 'ignored', 'the last entry of ignore_slots matches its slot');
 
 $cluster->is_soon(sub { count_slots($standby, 'NOT temporary') }, $n_slots, 'the standby has all slots',
 	timeout => 180, every_ms => 500);

@@ -117,6 +117,8 @@ $cluster->is_soon(sub { $one->sql(q{SELECT string_agg(name, ' ') FROM pg_setting
 	'wal_log_hints', 'a parameter waits for a restart, and those of the fence do not');
 $cluster->is_soon(sub { $one->sql("SELECT pending_restart FROM patroni.member WHERE name = '$one->{host}'") }, 't', 'which the member shows');
 is($one->sql(q{SELECT count(*) FROM pg_replication_slots WHERE slot_name = 'by_hand'}), 1, 'the existing slot is kept');
+$one->wait_for_sql(q{SELECT NOT active FROM pg_replication_slots WHERE slot_name = 'by_hand'});
+$one->sql(q{SELECT pg_drop_replication_slot('by_hand')});
 $cluster->is_soon(sub {
 	$one->sql(q{SELECT count(*) FROM pg_logical_slot_get_changes('connector', NULL, NULL)});
 	answer($two, q{SELECT count(*) FROM pg_replication_slots WHERE slot_name = 'connector'});

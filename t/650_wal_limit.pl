@@ -40,6 +40,8 @@ is($cluster->leader, $leader, 'there was no failover');
 
 SmallDisks::start_archive($cluster);
 $cluster->edit_config({ slots => undef });
+$leader->wait_for_sql(q{SELECT kind = 'kept' FROM patroni.slot WHERE name = 'feed'});
+$leader->sql(q{SELECT pg_drop_replication_slot('feed')});
 $leader->sql(q{SELECT pg_backup_start('new', true); SELECT FROM pg_backup_stop(false)});
 $cluster->is_soon(sub { $leader->findings->{verdict} }, 'healthy', 'with the archive and a new backup, the cluster is healthy');
 like($leader->findings->{wal_discarded}, qr/discarded the WAL/, '... and a note remains');

@@ -75,6 +75,8 @@ $cluster->edit_config({ disk => { discard_unarchived_wal_and_slots => JSON::PP::
 $leader->wait_for_log(qr/discarding the WAL that was retained for slot "feed"/);
 accepts_writes();
 $cluster->edit_config({ slots => undef, disk => { discard_unarchived_wal_and_slots => JSON::PP::false } });
+$leader->wait_for_sql(q{SELECT kind = 'kept' FROM patroni.slot WHERE name = 'feed'});
+$leader->sql(q{SELECT pg_drop_replication_slot('feed')});
 $leader->sql('CHECKPOINT');
 $cluster->settle;
 

@@ -75,10 +75,15 @@ symlink "$base/bin/postgres", "$base/links/postgres" or BAIL_OUT("symlink: $!");
 # The beginning of a slot's file: four fields, the name, and the database.
 mkdir "$base/data/$_" for qw(pg_replslot pg_replslot/connector);
 PatroniCluster::spew("$base/data/pg_replslot/connector/state", pack('x16 Z64 L', 'connector', 5));
-like(check('migration'), qr/^0 .*connector: these logical slots are not declared/s, 'an undeclared logical slot is a warning');
+like(check('migration'), qr/^0 .*connector: these slots are not declared/s, 'an undeclared logical slot is a warning');
 is(check('migration', dynamic => '{"synchronous_mode": false, "slots": {"connector": {"type": "logical", "database": "app", "plugin": "pgoutput"}}}'), '0 ', 'a declared one is not');
-like(check('migration', dynamic => '{"ignore_slots": [{"name": "connector"}]}'), qr/^0 .*connector: these logical slots are not copied/s, 'an ignored one is');
+like(check('migration', dynamic => '{"ignore_slots": [{"name": "connector"}]}'), qr/^0 .*connector: these slots are not copied/s, 'an ignored one is');
+like(check('rollback'), qr/^1 .*connector: Patroni would drop these slots/s, 'an undeclared slot prevents a rollback');
 unlink "$base/data/pg_replslot/connector/state";
+PatroniCluster::spew("$base/data/pg_replslot/connector/patroni_origin", "primary 0\n");
+like(check('rollback'), qr/^1 .*connector: Patroni would drop these slots/s, 'also a physical one');
+PatroniCluster::spew("$base/data/pg_replslot/connector/patroni_origin", "cluster 0\n");
+unlike(check('rollback'), qr/connector/, "but not a member's");
 
 my $callback = 'callbacks: {on_start: /opt/patroni_aws}';
 

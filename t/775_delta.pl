@@ -90,6 +90,7 @@ my @restore = (qw(restore --force --delta --time), time_on($one));
 $one->sql('UPDATE changing SET n = 0 WHERE n < 1000; CREATE TABLE later AS SELECT 1');
 my $later = $one->sql("SELECT pg_relation_filepath('later')");
 like($one->ctl(qw(backup now)), qr/^0 /, 'the newest backup is from after the target');
+$cluster->edit_config({ ignore_slots => [ { name => 'stale' } ] });    # its loss is not reported then
 $two->sql("SELECT pg_create_physical_replication_slot('stale', true)");
 like($one->ctl(@restore), qr/^1 .*run the command on a standby/s, 'the primary is not overwritten first');
 

@@ -10,7 +10,7 @@ use Test::More;
 
 plan skip_all => 'needs PostgreSQL 19' if ((PatroniCluster::run_command([qw(postgres --version)]))[1] =~ /(\d+)/)[0] < 19;
 
-my $cluster = PatroniCluster->new('effective', members => 2, dcs => { keep_logical_slots => JSON::PP::true });
+my $cluster = PatroniCluster->new('effective', members => 2);
 
 $cluster->start;
 my $old = $cluster->settle;

@@ -7,7 +7,7 @@ use warnings;
 use PatroniCluster;
 use Test::More;
 
-my $cluster = PatroniCluster->new('copied_server', members => 2, dcs => { synchronous_mode => 'quorum', keep_logical_slots => JSON::PP::true },
+my $cluster = PatroniCluster->new('copied_server', members => 2, dcs => { synchronous_mode => 'quorum' },
 	parameters => { wal_level => 'logical', archive_mode => 'on', archive_command => '/bin/true' },
 	config => sub { unshift @{ $_[1]{postgresql}{pg_hba} }, 'local replication all trust' });
 my ($primary, $standby) = $cluster->nodes;

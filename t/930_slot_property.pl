@@ -13,8 +13,7 @@ use Test::More;
 
 my $seed = $ENV{SEED} // 1;
 my ($major) = qx(pg_config --version) =~ /(\d+)/;
-my $cluster = PatroniCluster->new('property', members => 2, parameters => { wal_level => 'logical', max_replication_slots => 20, hot_standby_feedback => 'on', 'patroni.protect_slot_copies' => 'on' },
-	dcs => { keep_logical_slots => JSON::PP::true });
+my $cluster = PatroniCluster->new('property', members => 2, parameters => { wal_level => 'logical', max_replication_slots => 20, hot_standby_feedback => 'on' });
 
 $cluster->start;
 my $primary = $cluster->settle;
@@ -109,7 +108,15 @@ sub consume
 	return;
 }
 
-sub create_physical { pick($primary, $standby)->sql("SELECT pg_create_physical_replication_slot('physical_$last_row', true)"); return; }
+my @physical;    # each lasts through one event
+
+sub create_physical
+{
+	push @physical, "physical_$last_row";
+	$primary->sql("SELECT pg_create_physical_replication_slot('$physical[-1]', true)");
+	$standby->wait_for_sql("SELECT is_safe FROM patroni.slot WHERE name = '$physical[-1]'");
+	return;
+}
 
 # It has a name that other slots have had, and ends with its session.
 sub create_temporary
@@ -158,7 +165,7 @@ sub wait_until_listed
 	return $cluster->wait_for('the DCS has the list', sub {
 		my $listed = listed();
 
-		return $marks eq join '', map { 'primary ' . ($listed->{$_}{generation} // 0) . "\n" } sort keys %$listed;
+		return $marks eq join '', map { 'primary ' . ($listed->{$_}{generation} // 0) . "\n" } grep { !/^physical/ } sort keys %$listed;
 	});
 }
 
@@ -235,6 +242,7 @@ for my $round (1 .. @events)
 	create_temporary(pick(@names));
 	$make{$event}->();
 	$cluster->settle;
+	is(($primary->try_sql("SELECT pg_drop_replication_slot('$_')"))[2], '', "the primary has $_") for splice @physical;
 	check("event $round, $event");
 	unlike(join('', map { $_->log_text($offset{ $_->{name} }) } $cluster->nodes), qr/has lost replication slot/, 'nor was one meanwhile') if $event ne 'failover';
 }

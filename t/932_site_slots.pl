@@ -14,7 +14,7 @@ sub site
 	my ($name) = @_;
 
 	return PatroniCluster->new($name, members => 1, parameters => { wal_level => 'logical' },
-		dcs => { keep_logical_slots => JSON::PP::true, slots => { declared => { type => 'logical', database => 'postgres', plugin => 'test_decoding' } } },
+		dcs => { slots => { declared => { type => 'logical', database => 'postgres', plugin => 'test_decoding' } } },
 		config => sub {
 			my ($node, $config) = @_;
 

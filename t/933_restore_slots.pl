@@ -13,7 +13,7 @@ my $cluster = backed_up_cluster('slots', members => 2, parameters => { wal_level
 my $primary = $cluster->settle;
 my $create = q{SELECT pg_create_logical_replication_slot('feed', 'pgoutput');};
 
-$cluster->edit_config({ keep_logical_slots => JSON::PP::true, slots => { declared => { type => 'logical', database => 'postgres', plugin => 'pgoutput' } } });
+$cluster->edit_config({ slots => { declared => { type => 'logical', database => 'postgres', plugin => 'pgoutput' } } });
 $cluster->settle;
 $primary->sql($create);
 $cluster->wait_for('the slots are listed', sub { keys %{ $cluster->key_json('status')->{user_slots} // {} } == 2 });

@@ -1,4 +1,4 @@
-# With keep_logical_slots, a shard move leaves no slot on any member.  A user's slot with a name like those of Citus is copied.
+# A shard move leaves no slot on any member.  A user's slot with a name like those of Citus is copied.
 
 use strict;
 use warnings;
@@ -9,7 +9,7 @@ use Test::More;
 
 plan skip_all => CitusCluster::MISSING unless CitusCluster::is_installed();
 
-my $citus = CitusCluster->new('move', dcs => { LONG_LEASE, keep_logical_slots => JSON::PP::true }, parameters => { wal_level => 'logical' },
+my $citus = CitusCluster->new('move', dcs => { LONG_LEASE }, parameters => { wal_level => 'logical' },
 	config => sub { unshift @{ $_[1]{postgresql}{pg_hba} }, 'host all other 127.0.0.0/8 trust' });
 
 $citus->start;

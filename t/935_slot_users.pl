@@ -11,7 +11,7 @@ my ($major) = qx(pg_config --version) =~ /(\d+)/;
 plan skip_all => 'a standby cannot decode before PostgreSQL 16' if $major < 16;
 
 my $cluster = PatroniCluster->new('users', commands => { timeout => 300, input => "n\n" }, members => 2, parameters => { wal_level => 'logical', hot_standby_feedback => 'on', autovacuum => 'off' },
-	dcs => { LONG_LEASE, keep_logical_slots => JSON::PP::true }, config => sub { $_[1]{restapi}{allowlist} = ['127.0.0.0/8'] });
+	dcs => { LONG_LEASE }, config => sub { $_[1]{restapi}{allowlist} = ['127.0.0.0/8'] });
 
 $cluster->start;
 my $primary = $cluster->settle;
@@ -93,13 +93,6 @@ is(join(' ', sort keys %safety), 't', 'a copy stays safe when the copier connect
 $primary->sql(q{SELECT pg_drop_replication_slot('later')});
 
 create_on_standby($_) for qw(own second dropped);
-like(on_standby(q{SELECT data FROM pg_logical_slot_peek_changes('feed', NULL, NULL)}), qr/^0 .*'first'.*WARNING.*It is a copy/s, 'by default, a copy can be read with a warning');
-$cluster->run_beside('reader', [ qw(pg_recvlogical -d postgres -U postgres --start -S feed -f - -h), $cluster->{sockets}, '-p', $standby->{port} ]);
-$cluster->soon('also by a walsender', qr/It is a copy.*'first'/s, sub { PatroniCluster::slurp($cluster->log_beside('reader')) });
-$cluster->stop_beside('reader');
-
-$standby->sql('ALTER SYSTEM SET patroni.protect_slot_copies = on; SELECT pg_reload_conf()');
-$standby->wait_for_sql(q{SELECT current_setting('patroni.protect_slot_copies')::bool});
 for my $form ('SELECT %s', 'SELECT * FROM %s', 'SELECT (SELECT (%s).end_lsn)', 'DO $$ BEGIN PERFORM %s; END $$')
 {
 	like(on_standby(sprintf $form, q{pg_replication_slot_advance('feed', pg_last_wal_replay_lsn())}), qr/ERROR.*It is a copy/s, "$form: a protected copy is not advanced");

@@ -9,7 +9,7 @@ use PatroniCluster;
 use SmallDisks;
 use Test::More;
 
-my $cluster = SmallDisks::start('writers', members => 1, LONG_LEASE, keep_logical_slots => JSON::PP::true,
+my $cluster = SmallDisks::start('writers', members => 1, LONG_LEASE,
 	parameters => { logical_decoding_work_mem => '64kB', max_prepared_transactions => 1, wal_retrieve_retry_interval => '500ms' });
 my $node = $cluster->leader;
 my $other = "$node->{directory}/small/other";

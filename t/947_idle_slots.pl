@@ -9,7 +9,7 @@ use Test::More;
 my ($major) = (PatroniCluster::run_command([ PatroniCluster::program('postgres'), '-V' ]))[1] =~ /(\d+)/;
 plan skip_all => 'needs PostgreSQL 18 or later' if $major < 18;
 
-my $cluster = PatroniCluster->new('idle', members => 2, dcs => { keep_logical_slots => JSON::PP::true, ignore_slots => [ { name => 'local' } ] },
+my $cluster = PatroniCluster->new('idle', members => 2, dcs => { ignore_slots => [ { name => 'local' } ] },
 	parameters => { wal_level => 'logical', autovacuum => 'off' });
 
 $cluster->start;

@@ -12,7 +12,7 @@ use Test::More;
 my ($major) = (PatroniCluster::run_command([ PatroniCluster::program('postgres'), '-V' ]))[1] =~ /(\d+)/;
 plan skip_all => 'needs PostgreSQL 19 or later' if $major < 19;
 
-my $cluster = SmallDisks::start('repack', keep_logical_slots => JSON::PP::true, parameters => { max_prepared_transactions => 1 });
+my $cluster = SmallDisks::start('repack', parameters => { max_prepared_transactions => 1 });
 my $leader = $cluster->settle;
 my ($standby) = $cluster->standbys;
 my $logical = q{SELECT count(*) FROM pg_replication_slots WHERE slot_type = 'logical'};

@@ -80,7 +80,7 @@ put_message(char type, const char *text, size_t length)
 
 	if (type == MESSAGE_COPY_BOTH && MyReplicationSlot != NULL && SlotIsLogical(MyReplicationSlot))
 		slot_use_check_copy(NameStr(MyReplicationSlot->data.name));
-	if (is_created && SlotIsLogical(MyReplicationSlot) && !fence_is_closed())
+	if (is_created && !fence_is_closed())
 	{
 		slot_use_note_creator(NameStr(MyReplicationSlot->data.name));
 		slot_gate_defer_creation();

@@ -65,7 +65,7 @@ static int n_calls;
 
 static bool has_scalar_calls; /* likewise, for scalar_wrapper() */
 
-static bool changes_slots; /* this statement may have created or dropped a logical slot */
+static bool changes_slots; /* this statement may have created or dropped a slot */
 
 static PGFunction
 function_of(Oid function)
@@ -252,7 +252,10 @@ access_object(ObjectAccessType access, Oid class, Oid object, int part, void *ar
 	else if (function_of(object) != NULL)
 		n_calls++;
 	else if (object == F_PG_CREATE_LOGICAL_REPLICATION_SLOT ||
+			 object == F_PG_CREATE_PHYSICAL_REPLICATION_SLOT ||
 			 object == F_PG_DROP_REPLICATION_SLOT ||
+			 object == F_PG_COPY_PHYSICAL_REPLICATION_SLOT_NAME_NAME ||
+			 object == F_PG_COPY_PHYSICAL_REPLICATION_SLOT_NAME_NAME_BOOL ||
 			 object == F_PG_COPY_LOGICAL_REPLICATION_SLOT_NAME_NAME ||
 			 object == F_PG_COPY_LOGICAL_REPLICATION_SLOT_NAME_NAME_BOOL ||
 			 object == F_PG_COPY_LOGICAL_REPLICATION_SLOT_NAME_NAME_BOOL_NAME)

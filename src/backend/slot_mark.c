@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * slot_mark.c
- *      The file that stores a logical slot's SlotMark.
+ *      The file that stores a slot's SlotMark.
  *
  * It is in the slot's directory, which ReplicationSlotDropPtr() in slot.c removes with all contents.
  * Otherwise the server removes only "state.tmp" and "xid*" there, and base backups and pg_rewind omit
@@ -19,7 +19,7 @@
 #include "storage/fd.h"
 
 /* By SlotOrigin. */
-static const char *const origin_names[] = { "unknown ", "local ", "primary ", "copy " };
+static const char *const origin_names[] = { "unknown ", "local ", "primary ", "copy ", "cluster " };
 
 /* Parse the content of the file.  If that is not a complete line, the origin is unknown. */
 SlotMark

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * slot_mark.h
- *      The file that stores a logical slot's SlotMark.
+ *      The file that stores a slot's SlotMark.
  *-------------------------------------------------------------------------
  */
 #ifndef PATRONI_BACKEND_SLOT_MARK_H

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * slot_use.c
- *      What a session may do with a logical slot, and what its use shows about the slot.
+ *      What a session may do with a slot, and what its use shows about the slot.
  *
  * slot_commands.c calls this for replication commands, and slot_functions.c for SQL functions.
  *-------------------------------------------------------------------------
@@ -18,37 +18,34 @@
 #include "backend/shared.h"
 #include "backend/slot_mark.h"
 
-static bool protects_copies; /* patroni.protect_slot_copies */
-
 /*
- * The session is about to read or advance this slot.  If it is a standby's copy, the primary's slot
- * would go on retaining WAL, and its consumer would skip changes after a failover.  That raises an
- * ERROR with patroni.protect_slot_copies, and otherwise one WARNING in each session.
+ * The session is about to decode from this slot, or to advance it.  Raises an ERROR if it is a
+ * standby's copy: the primary's slot would go on retaining WAL, and its consumer would skip changes
+ * after a failover.
  */
 void
 slot_use_check_copy(const char *slot)
 {
-	static bool has_warned;
+	const ReplicationSlot *found;
 	SlotOrigin origin;
 
-	if (!RecoveryInProgress() || !patroni_is_attached() || (has_warned && !protects_copies) ||
-		SearchNamedReplicationSlot(slot, true) == NULL)
+	if (!RecoveryInProgress() || !patroni_is_attached())
+		return;
+	found = SearchNamedReplicationSlot(slot, true);
+	if (found == NULL)
 		return;
 	origin = slot_mark_read(slot).origin;
-	if (origin != SLOT_ORIGIN_PRIMARY && origin != SLOT_ORIGIN_COPY)
+	/* the original of a physical slot can be on the leader of a standby cluster */
+	if (origin != SLOT_ORIGIN_COPY && (origin != SLOT_ORIGIN_PRIMARY || SlotIsPhysical(found)))
 		return;
-	has_warned = !protects_copies;
-	ereport(protects_copies ? ERROR : WARNING,
+	ereport(ERROR,
 			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-			 protects_copies
-				 ? errmsg("cannot use replication slot \"%s\" on a standby", slot)
-				 : errmsg("using replication slot \"%s\" here does not advance it on the primary",
-						  slot),
+			 errmsg("cannot use replication slot \"%s\" on a standby", slot),
 			 errdetail("It is a copy of the primary's slot, kept for a failover."),
 			 errhint("Connect to the primary, for example with target_session_attrs=read-write.")));
 }
 
-/* The session has created this logical slot.  Raises no error. */
+/* The session has created this slot.  Raises no error. */
 void
 slot_use_note_creator(const char *slot)
 {
@@ -56,12 +53,22 @@ slot_use_note_creator(const char *slot)
 		slot_mark_set_flag(slot, SLOT_FLAG_CITUS);
 }
 
-/* Define the parameter; for _PG_init(). */
+static const char *
+show_protection(void)
+{
+	return "on";
+}
+
+/*
+ * Define the retired parameter; for _PG_init().  The server would reject a stored configuration that
+ * sets an unknown one with our prefix, and MAINTAINS_MARKS_SQL in slot_leader.c looks for it.
+ */
 void
 slot_use_define(void)
 {
-	DefineCustomBoolVariable("patroni.protect_slot_copies",
-							 "Refuses to read or advance a standby's copy of a logical slot.",
-							 "Without it, the session gets a warning.", &protects_copies, false,
-							 PGC_SIGHUP, 0, NULL, NULL, NULL);
+	static bool is_set;
+
+	DefineCustomBoolVariable("patroni.protect_slot_copies", "Has no effect.",
+							 "A standby always protects its copies of slots.", &is_set, false,
+							 PGC_SIGHUP, 0, NULL, NULL, show_protection);
 }

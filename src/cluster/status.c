@@ -9,8 +9,11 @@
  */
 #include "cluster/cluster_internal.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+
+#include "cluster/text.h"
 
 /* A field that may be written as JSON inside a string.  False: no memory. */
 static bool
@@ -50,7 +53,7 @@ read_slots(ClusterStatus *status, json_t *slots)
 }
 
 /* By ClusterSlotKind. */
-static const char *const slot_kinds[] = { "", "permanent", "kept", "failover", NULL };
+static const char *const slot_kinds[] = { "", "permanent", "kept", "failover", "physical", NULL };
 
 /* Our own "user_slots": {"feed": {"kind": "kept", "lost": true}}, about entries of "slots". */
 static void
@@ -67,6 +70,7 @@ read_user_slots(ClusterStatus *status, const json_t *user_slots)
 		slot->kind = (ClusterSlotKind) kind;
 		slot->is_lost = json_is_true(json_object_get(entry, "lost"));
 		slot->generation = json_integer_value(json_object_get(entry, "generation"));
+		snprintf(slot->plugin, sizeof(slot->plugin), "%s", text_of(entry, "plugin"));
 	}
 }
 
@@ -85,9 +89,11 @@ put_user_slots(json_t *object, const ClusterStatus *status)
 		ok = (json_object_get(object, "user_slots") != NULL ||
 			  cluster_json_put(object, "user_slots", json_pack("{}"))) &&
 			 cluster_json_put(json_object_get(object, "user_slots"), slot->name,
-							  json_pack("{s:s, s:o*, s:o*}", "kind", slot_kinds[slot->kind], "lost",
-										slot->is_lost ? json_true() : NULL, "generation",
-										slot->generation ? json_integer(slot->generation) : NULL));
+							  json_pack("{s:s, s:o*, s:o*, s:o*}", "kind", slot_kinds[slot->kind],
+										"lost", slot->is_lost ? json_true() : NULL, "generation",
+										slot->generation ? json_integer(slot->generation) : NULL,
+										"plugin",
+										slot->plugin[0] ? json_string(slot->plugin) : NULL));
 	}
 	if (ok && json_object_get(object, "user_slots") != NULL && status->slots_data_id[0] != '\0')
 		ok = cluster_json_put(object, "slots_data_id", cluster_json_text(status->slots_data_id));

@@ -675,6 +675,16 @@ set_citus(const Settings *settings, json_t *command_line, json_t *file)
 		json_object_set_new(file, "patroni.defer_cancel", json_string("on"));
 }
 
+/* From PostgreSQL 19 on, the first logical slot enables decoding, whatever wal_level is. */
+static bool
+can_keep_logical_slots(const Settings *settings, const json_t *command_line, int server_version_num)
+{
+	const char *wal_level = json_string_value(json_object_get(command_line, "wal_level"));
+
+	return settings->use_slots && (server_version_num >= 190000 || settings->citus.is_enabled ||
+								   (wal_level != NULL && strcmp(wal_level, "logical") == 0));
+}
+
 /* Copies of logical slots need that the primary keeps rows for them. */
 static bool
 has_logical_slots(const Settings *settings)
@@ -732,8 +742,9 @@ settings_server_parameters(const Settings *settings, int server_version_num, jso
 			json_object_set_new(file, name, json_string(text));
 	}
 	set_wal_keep(parameters, file);
-	if ((has_logical_slots(settings) || settings->ha.keep_logical_slots) &&
-		!settings->spares_feedback)
+	if (!settings->spares_feedback &&
+		(has_logical_slots(settings) ||
+		 can_keep_logical_slots(settings, options, server_version_num)))
 	{
 		json_object_del(file, parameter_key(file, "hot_standby_feedback"));
 		json_object_set_new(file, "hot_standby_feedback", json_string("on"));

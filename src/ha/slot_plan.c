@@ -11,6 +11,7 @@
  *  (1) A name is in the plan once.  A physical permanent slot that has the
  *      name of a member's is one slot for both; a logical one is refused.
  *  (2) The plan depends on its arguments only, in their order.
+ *  (3) A declaration that contradicts a user's slot on the leader has no effect.
  *
  * What is done about it is decided in slots.c.
  *-------------------------------------------------------------------------
@@ -404,13 +405,29 @@ slot_plan_make(SlotPlan *plan, const HaSettings *settings, const SlotConfigs *co
 	add_positions(plan, view);
 }
 
+/* Is it planned for a member, whether that is registered or was so lately? */
+bool
+slot_is_for_member(const WantedSlot *wanted)
+{
+	return wanted->reason == SLOT_FOR_MEMBER || wanted->reason == SLOT_RETAINED;
+}
+
 static void
-add_undeclared(SlotPlan *plan, const char *name, SlotReason reason)
+add_undeclared(SlotPlan *plan, const char *name, SlotReason reason, bool is_logical)
 {
 	WantedSlot *slot = slot_plan_find(plan, name) == NULL ? add(plan, name, reason) : NULL;
 
 	if (slot != NULL)
-		slot->is_logical = true;
+		slot->is_logical = is_logical;
+}
+
+/* Plan a declared slot as if it were not declared.  Invariant (3). */
+static void
+overrule(WantedSlot *wanted, bool is_logical)
+{
+	wanted->reason = SLOT_KEPT;
+	wanted->is_logical = is_logical;
+	wanted->database[0] = wanted->plugin[0] = '\0';
 }
 
 /* Does an entry of "ignore_slots" have this name? */
@@ -439,10 +456,64 @@ note_name_conflict(SlotPlan *plan, const HaSettings *settings, const char *name)
 				 other != NULL ? other->member : settings->name);
 }
 
+/* On the leader: add a slot of this server, if it is a user's and is to be copied. */
+static void
+add_own(SlotPlan *plan, SlotFacts *facts, const HaSlot *slot)
+{
+	WantedSlot *wanted = (WantedSlot *) slot_plan_find(plan, slot->name);
+
+	if ((wanted != NULL && !slot_differs(wanted, slot)) ||
+		(slot->is_logical && facts->settings->is_standby_cluster) ||
+		slot_role(facts, slot, NULL) != SLOT_ROLE_USER)
+		return;
+	if (wanted != NULL && wanted->reason == SLOT_PERMANENT && wanted->member[0] == '\0')
+	{
+		snprintf(plan->conflict, sizeof(plan->conflict),
+				 "slot \"%.63s\" exists with another type or plugin than its entry in \"slots\"",
+				 slot->name);
+		overrule(wanted, slot->is_logical);
+	}
+	else if (!slot_is_ignored(facts->configs, slot) && !slot_is_transient(slot))
+	{
+		if (slot->is_logical)
+			note_name_conflict(plan, facts->settings, slot->name);
+		add_undeclared(plan, slot->name, SLOT_KEPT, slot->is_logical);
+	}
+	else if (slot->is_native)
+		add_undeclared(plan, slot->name, SLOT_FAILOVER, true);
+}
+
+/* On a standby: add an entry of the leader's list.  "slot" is the one of that name here, or NULL. */
+static void
+add_copy(SlotPlan *plan, const SlotFacts *facts, const ClusterSlot *listed, const HaSlot *slot,
+		 bool copies_logical)
+{
+	WantedSlot *wanted = (WantedSlot *) slot_plan_find(plan, listed->name);
+	bool is_logical = listed->kind != CLUSTER_SLOT_PHYSICAL;
+
+	/* after its declaration is removed, the copy stays until the leader has listed it again */
+	if (listed->kind == CLUSTER_SLOT_PERMANENT)
+	{
+		if (slot == NULL || listed->is_lost || wanted != NULL ||
+			slot_configs_find(facts->configs, listed->name) != NULL)
+			return;
+		is_logical = slot->is_logical;
+	}
+	if ((is_logical && !copies_logical) || (listed->lsn == CLUSTER_SLOT_NO_LSN && listed->is_lost))
+		return;
+	if (wanted != NULL && wanted->reason == SLOT_PERMANENT && wanted->member[0] == '\0' &&
+		!listed->is_lost &&
+		(wanted->is_logical != is_logical ||
+		 (listed->plugin[0] != '\0' && strcmp(listed->plugin, wanted->plugin) != 0)))
+		overrule(wanted, is_logical);
+	add_undeclared(plan, listed->name,
+				   listed->kind == CLUSTER_SLOT_FAILOVER ? SLOT_FAILOVER : SLOT_KEPT, is_logical);
+}
+
 /*
- * Extend the result of slot_plan_make() by the users' logical slots that are not in "slots".  On a
- * standby these are the ones that the leader lists.  On a primary they are its own, and those that
- * are listed but absent: slots.c tells whether these were dropped or lost.
+ * Extend the result of slot_plan_make() by the users' slots that are not in "slots".  On a standby
+ * these are the ones that the leader lists.  On a primary they are its own, and those that are
+ * listed but absent: slots.c tells whether these were dropped or lost.
  */
 void
 slot_plan_add_undeclared(SlotPlan *plan, const HaSettings *settings, const SlotConfigs *configs,
@@ -453,41 +524,34 @@ slot_plan_add_undeclared(SlotPlan *plan, const HaSettings *settings, const SlotC
 	SlotFacts facts = {
 		.settings = settings, .configs = configs, .view = view, .postgres = postgres
 	};
+	bool keeps_logical = !settings->is_standby_cluster &&
+						 (is_primary || (!settings->tags.nostream &&
+										 find_nostream_upstream(settings, view) == NULL));
+	char own[64];
 
-	if (settings->is_standby_cluster ||
-		(!is_primary && (settings->tags.nofailover || settings->tags.nostream ||
-						 find_nostream_upstream(settings, view) != NULL)))
+	if (!is_primary && settings->tags.nofailover)
 		return;
+	member_slot_name(settings->name, own);
 	for (int i = 0; is_primary && i < postgres->n_slots; i++)
-	{
-		const HaSlot *slot = &postgres->slots[i];
-
-		if (!slot->is_logical || slot_role(&facts, slot, NULL, false) != SLOT_ROLE_USER)
-			continue;
-		if (settings->keep_logical_slots && !slot_is_ignored(configs, slot) &&
-			!slot_is_transient(settings, slot))
-		{
-			note_name_conflict(plan, settings, slot->name);
-			add_undeclared(plan, slot->name, SLOT_KEPT);
-		}
-		else if (slot->is_native)
-			add_undeclared(plan, slot->name, SLOT_FAILOVER);
-	}
+		add_own(plan, &facts, &postgres->slots[i]);
 	for (int i = 0; i < view->status.n_slots; i++)
 	{
 		const ClusterSlot *listed = &view->status.slots[i];
+		bool is_logical = listed->kind != CLUSTER_SLOT_PHYSICAL;
 		const HaSlot *slot;
 
-		if (listed->kind != CLUSTER_SLOT_FAILOVER &&
-			(listed->kind != CLUSTER_SLOT_KEPT || !settings->keep_logical_slots))
+		if (listed->kind == CLUSTER_SLOT_OTHER || (!is_logical && strcmp(listed->name, own) == 0))
 			continue;
 		slot = name_index_find(&here, postgres->slots, postgres->n_slots, sizeof(HaSlot),
 							   listed->name);
-		if (is_primary ? (slot == NULL || slot_role(&facts, slot, NULL, false) == SLOT_ROLE_COPY) &&
-							 !is_ignored_by_name(configs, listed->name)
-					   : listed->lsn != CLUSTER_SLOT_NO_LSN || !listed->is_lost)
+		if (!is_primary)
+			add_copy(plan, &facts, listed, slot, keeps_logical);
+		else if (listed->kind != CLUSTER_SLOT_PERMANENT && (keeps_logical || !is_logical) &&
+				 (slot == NULL || slot_role(&facts, slot, NULL) == SLOT_ROLE_COPY) &&
+				 !is_ignored_by_name(configs, listed->name))
 			add_undeclared(plan, listed->name,
-						   listed->kind == CLUSTER_SLOT_KEPT ? SLOT_KEPT : SLOT_FAILOVER);
+						   listed->kind == CLUSTER_SLOT_FAILOVER ? SLOT_FAILOVER : SLOT_KEPT,
+						   is_logical);
 	}
 	name_index_clear(&here);
 	name_index_clear(&facts.listed);

@@ -49,7 +49,7 @@ typedef enum SlotReason
 	SLOT_FOR_MEMBER,			/* a member that is there */
 	SLOT_RETAINED,				/* a member that was there lately */
 	SLOT_PERMANENT,				/* an entry of "slots" */
-	SLOT_KEPT,					/* keep_logical_slots: the leader has or had it */
+	SLOT_KEPT,					/* not declared: the leader has or had it */
 	SLOT_FAILOVER,				/* likewise, but PostgreSQL synchronizes it */
 } SlotReason;
 
@@ -92,6 +92,7 @@ extern const SlotConfig *slot_configs_find(const SlotConfigs *configs, const cha
 extern void slot_configs_free(SlotConfigs *configs);
 extern void slot_plan_free(SlotPlan *plan);
 extern const WantedSlot *slot_plan_find(SlotPlan *plan, const char *name);
+extern bool slot_is_for_member(const WantedSlot *wanted);
 extern bool slot_is_ignored(const SlotConfigs *configs, const HaSlot *slot);
 extern bool slot_differs(const WantedSlot *wanted, const HaSlot *slot);
 

@@ -21,11 +21,10 @@ typedef struct SlotFacts
 
 extern SlotOrigin slot_origin(SlotFacts *facts, const HaSlot *slot);
 extern SlotMark slot_next_mark(SlotFacts *facts, const HaSlot *slot, int64_t wall_ms);
-extern SlotRole slot_role(SlotFacts *facts, const HaSlot *slot, const WantedSlot *wanted,
-						  bool was_members);
+extern SlotRole slot_role(SlotFacts *facts, const HaSlot *slot, const WantedSlot *wanted);
 extern const char *slot_mismatch(const HaSlot *slot, int64_t generation);
 extern bool slot_list_exists(const ClusterStatus *status);
 extern bool slot_list_is_own(const ClusterStatus *status, const HaPostgres *postgres);
-extern bool slot_is_transient(const HaSettings *settings, const HaSlot *slot);
+extern bool slot_is_transient(const HaSlot *slot);
 
 #endif /* PATRONI_HA_SLOT_ROLE_H */

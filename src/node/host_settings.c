@@ -76,12 +76,11 @@ update_feedback(Host *host, const ClusterView *view)
 	bool spared = host->settings.spares_feedback;
 
 	if (view == NULL || !view->is_loaded ||
-		(!view->status.exists && view->system_identifier[0] != '\0' &&
-		 host->ha_settings.keep_logical_slots))
+		(!view->status.exists && view->system_identifier[0] != '\0'))
 		return false;
 	host->settings.spares_feedback = !user_slots_need_feedback(&host->ha_settings, view);
 	return host->settings.spares_feedback != spared &&
-		   (host->ha_settings.keep_logical_slots || host->ha_settings.permanent_slots != NULL);
+		   (host->ha_settings.use_slots || host->ha_settings.permanent_slots != NULL);
 }
 
 /* Settings that were merged without error come into force; takes *fresh over. */

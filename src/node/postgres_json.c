@@ -101,9 +101,14 @@ static const Field slot_fields[] = {
 
 /* Most slots have none of these. */
 static const Field slot_flags[] = {
-	FIELD(HaSlot, is_logical), FIELD(HaSlot, is_native), FIELD(HaSlot, is_lost),
+	FIELD(HaSlot, is_logical),
+	FIELD(HaSlot, is_native),
+	FIELD(HaSlot, is_lost),
 	FIELD(HaSlot, is_expired),
-	FIELD(HaSlot, is_copying), FIELD(HaSlot, has_xmin),	 FIELD(HaSlot, is_of_citus),
+	FIELD_NAMED(HaSlot, mark.origin, "origin"),
+	FIELD(HaSlot, is_copying),
+	FIELD(HaSlot, has_xmin),
+	FIELD(HaSlot, is_of_citus),
 };
 
 static const Field logical_fields[] = {
@@ -111,7 +116,6 @@ static const Field logical_fields[] = {
 	FIELD(HaSlot, database),
 	FIELD(HaSlot, plugin),
 	FIELD(HaSlot, problem),
-	FIELD_NAMED(HaSlot, mark.origin, "origin"),
 	FIELD_NAMED(HaSlot, mark.generation, "generation"),
 };
 

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * local_slots.c
- *      Reports the loss of a logical slot that existed only on this standby.
+ *      Reports the loss of a slot that existed only on this standby.
  *
  * The leader does not list these slots, so the member keeps two lists of names itself.  One is a
  * note beside the data directory.  The other is a file in pg_replslot, which the server ignores
@@ -104,13 +104,18 @@ save_lists(int64 now_ms)
 	failed_ms = is_unsaved ? now_ms : 0;
 }
 
+/* The note does not record the type of a slot, so an entry of "ignore_slots" may have either. */
 static bool
-is_lost(const HaSlot *slot, const HaPostgres *postgres, const SlotConfigs *configs)
+is_lost(HaSlot *slot, const HaPostgres *postgres, const SlotConfigs *configs)
 {
 	for (int i = 0; i < postgres->n_slots; i++)
 		if (strcmp(postgres->slots[i].name, slot->name) == 0)
 			return false;
-	return !has_name(present, slot->name) && !slot_is_ignored(configs, slot);
+	slot->is_logical = false;
+	if (has_name(present, slot->name) || slot_is_ignored(configs, slot))
+		return false;
+	slot->is_logical = true;
+	return !slot_is_ignored(configs, slot);
 }
 
 /* Update the lists, and add to postgres->concerns, after self_check().  May raise an ERROR. */
@@ -119,12 +124,12 @@ local_slots_report(const Worker *worker, HaPostgres *postgres, int64 now_ms)
 {
 	static char logged[NAMEDATALEN];
 	SlotFacts facts = ha_slots_facts(host_node(worker->host));
-	HaSlot absent = { .is_logical = true };
+	HaSlot absent = { 0 };
 	char first_lost[NAMEDATALEN] = "";
 	StringInfoData names;
 	int present_length;
 
-	if (!facts.settings->use_slots || !facts.settings->keep_logical_slots)
+	if (!facts.settings->use_slots)
 		return;
 	if (remembered == NULL)
 		read_lists();

@@ -314,7 +314,7 @@ has_same_type(const ReplicationSlotPersistentData *here, const Remote *remote)
 
 /*
  * Has a consumer created the slot on this standby?  One without a mark can also be a copy that
- * 1.5.0 has made, but that begins before the position of the leader's slot.
+ * Patroni or 1.8.0 has made, but that begins before the position of the leader's slot.
  */
 static bool
 is_local(const ReplicationSlotPersistentData *here, SlotMark mark, const Remote *remote)
@@ -334,13 +334,12 @@ is_obsolete(const ReplicationSlotPersistentData *here, SlotMark mark, const Remo
 											here->confirmed_flush > remote->confirmed_lsn);
 }
 
-/* Record of which slot this is a copy.  Without keep_logical_slots, declared slots have no marks. */
+/* Record of which slot this is a copy.  Under Patroni or 1.8.0, the leader's may have no mark. */
 static bool
 mark_copy(Copy *copy, SlotMark mark, const Remote *remote)
 {
-	bool is_due = remote->mark.generation != 0
-					  ? mark.generation != remote->mark.generation
-					  : mark.origin == SLOT_ORIGIN_UNKNOWN && copy->wish.plugin[0] == '\0';
+	bool is_due = remote->mark.generation != 0 ? mark.generation != remote->mark.generation
+											   : mark.origin == SLOT_ORIGIN_UNKNOWN;
 
 	if (!is_due ||
 		slot_mark_write(copy->wish.name, (SlotMark){ SLOT_ORIGIN_COPY, remote->mark.generation }))

@@ -20,6 +20,15 @@ add_slot(const char *name)
 	return slot;
 }
 
+static HaSlot *
+add_marked(const char *name, SlotOrigin origin)
+{
+	HaSlot *slot = add_slot(name);
+
+	slot->mark.origin = origin;
+	return slot;
+}
+
 /* The key "status" as written last. */
 static const char *
 status_written(void)
@@ -64,7 +73,7 @@ use_slots(const char *permanent, const char *ignored)
 	tell_settings();
 }
 
-/* The slot of a member that is gone is dropped after member_slots_ttl, an unknown one sooner. */
+/* The slot of a member that is gone is dropped after member_slots_ttl, the cluster's others sooner. */
 static void
 drops_slots_of_members_gone(void **state)
 {
@@ -72,8 +81,9 @@ drops_slots_of_members_gone(void **state)
 	start_leader(HA_HOME_WORKER);
 	use_slots("", "[{\"name\":\"mine\"}]");
 	add_slot("node2");
-	add_slot("node3");
-	add_slot("mine");
+	add_marked("node3", SLOT_ORIGIN_CLUSTER);
+	add_marked("mine", SLOT_ORIGIN_CLUSTER);
+	add_slot("users");
 	add_slot("in_use")->is_active = true;
 	add_slot("copied")->is_native = true;
 	tell_postgres();
@@ -86,7 +96,7 @@ drops_slots_of_members_gone(void **state)
 	assert_string_equal(last(HA_DROP_SLOT)->slot, "node3");
 	forget();
 	/* in pause nothing is */
-	add_slot("somebody_else");
+	add_marked("somebody_else", SLOT_ORIGIN_CLUSTER);
 	settings.is_paused = true;
 	tell_settings();
 	tell_postgres();
@@ -240,17 +250,8 @@ makes_and_copies_logical_slots(void **state)
 	assert_string_equal(last(HA_CREATE_SLOT)->database, "app");
 	assert_string_equal(last(HA_CREATE_SLOT)->plugin, "pgoutput");
 	assert_int_equal(count(HA_COPY_SLOTS), 0);
-	/* one of another kind has to go, also in pause */
-	settings.is_paused = true;
-	tell_settings();
-	strcpy(add_slot("feed")->plugin, "test_decoding");
-	postgres.slots[postgres.n_slots - 1].is_logical = true;
-	tell_postgres();
-	tick(1000);
-	assert_string_equal(last(HA_DROP_SLOT)->slot, "feed");
 
 	start_follower(HA_HOME_WORKER);
-	settings.is_paused = false;
 	use_slots(FEED, "");
 	tick(1000);
 	assert_string_equal(last(HA_COPY_SLOTS)->member, "node2");
@@ -333,8 +334,8 @@ publishes_positions_of_slots(void **state)
 	set_key("members/node3", NULL);
 	tell_view();
 	add_slot("node2");
-	add_slot("node3")->restart_lsn = 500;
-	add_slot("unknown");
+	add_marked("node3", SLOT_ORIGIN_CLUSTER)->restart_lsn = 500;
+	add_marked("unwanted", SLOT_ORIGIN_CLUSTER);
 	strcpy(add_slot("feed")->plugin, "pgoutput");
 	postgres.slots[3].is_logical = true;
 	postgres.slots[3].confirmed_lsn = 1200;
@@ -351,7 +352,7 @@ publishes_positions_of_slots(void **state)
 		status_written(),
 		"{\"optime\":99000000,\"slots\":{\"feed\":1200,\"node1\":99000000,\"node2\":1000,"
 		"\"node3\":500},\"retain_slots\":[\"node1\",\"node2\",\"node3\"],"
-		"\"user_slots\":{\"feed\":{\"kind\":\"permanent\"}}}");
+		"\"user_slots\":{\"feed\":{\"kind\":\"permanent\",\"plugin\":\"pgoutput\"}}}");
 
 	/* a consumer that is ahead is said, once */
 	strcpy(postgres.slots[3].problem, "ahead");
@@ -478,15 +479,15 @@ remove_last_slot(void)
 
 #define SUB_IS(state) \
 	"{\"optime\":83886080,\"slots\":{\"sub\":1200},\"user_slots\":{\"sub\":" state "}}"
-#define KEPT "{\"kind\":\"kept\"}"
+#define KEPT "{\"kind\":\"kept\",\"plugin\":\"pgoutput\"}"
 
 static void
 start_keeping(void (*start)(HaHome), const char *status)
 {
 	start(HA_HOME_WORKER);
-	settings.keep_logical_slots = true;
 	if (status != NULL)
 		set_key("status", status);
+	set_member("node2", ",\"product_version\":\"2.0.0\"");
 	tell_view();
 	use_slots("", "");
 }
@@ -612,6 +613,7 @@ drops_unlisted_copies(void **state)
 	}
 }
 
+#define PHYSICAL "{\"kind\":\"physical\"}"
 #define KEPT_5	 "{\"kind\":\"kept\",\"generation\":5}"
 #define NO_SLOTS "{\"optime\":83886080,\"slots\":{}}"
 
@@ -834,7 +836,7 @@ reports_slots_of_a_demoted_cluster(void **state)
 	use_slots("", "");
 	assert_true(ha_slots_status(node, &status));
 	text = status_to_text(&status);
-	assert_null(strstr(text, "undeclared_later"));
+	assert_non_null(strstr(text, "\"undeclared_later\":" PHYSICAL));
 	start_keeping(start_leader, text);
 	tick(1000);
 	assert_true(reports(CONCERN_SLOT_LOST));
@@ -957,6 +959,144 @@ sends_feedback_only_for_copies(void **state)
 	assert_false(user_slots_need_feedback(&own, &cluster));
 }
 
+static bool
+has_asked(HaActionKind kind, const char *slot)
+{
+	for (int i = 0; i < n_seen; i++)
+		if (seen[i].kind == kind && strcmp(seen[i].slot, slot) == 0)
+			return true;
+	return false;
+}
+
+#define PERMANENT	 "{\"kind\":\"permanent\"}"
+#define SUB_RETAINED "{\"optime\":83886080,\"slots\":{},\"retain_slots\":[\"sub\"]}"
+
+/* A physical slot is dropped only on evidence that the cluster has created it. */
+static void
+decides_about_physical_slots(void **state)
+{
+	static const struct
+	{
+		void (*start)(HaHome);
+		const char *status;
+		SlotOrigin mark;
+		bool is_active;
+		SlotOrigin next;
+		bool is_dropped;
+	} table[] = {
+		{ start_leader, NO_SLOTS, SLOT_ORIGIN_UNKNOWN, false, SLOT_ORIGIN_PRIMARY, false },
+		{ start_leader, NO_SLOTS, SLOT_ORIGIN_LOCAL, false, SLOT_ORIGIN_PRIMARY, false },
+		{ start_leader, NO_SLOTS, SLOT_ORIGIN_CLUSTER, false, SLOT_ORIGIN_CLUSTER, true },
+		{ start_leader, NO_SLOTS, SLOT_ORIGIN_CLUSTER, true, SLOT_ORIGIN_CLUSTER, false },
+		{ start_leader, NO_SLOTS, SLOT_ORIGIN_COPY, false, SLOT_ORIGIN_COPY, true },
+		{ start_leader, NULL, SLOT_ORIGIN_COPY, false, SLOT_ORIGIN_PRIMARY, false },
+		{ start_leader, SUB_RETAINED, SLOT_ORIGIN_UNKNOWN, false, SLOT_ORIGIN_CLUSTER, false },
+		{ start_leader, SUB_IS(PERMANENT), SLOT_ORIGIN_CLUSTER, false, SLOT_ORIGIN_PRIMARY, false },
+		{ start_leader, SUB_IS(PHYSICAL), SLOT_ORIGIN_COPY, false, SLOT_ORIGIN_PRIMARY, false },
+		{ start_follower, NO_SLOTS, SLOT_ORIGIN_UNKNOWN, false, SLOT_ORIGIN_LOCAL, false },
+		{ start_follower, NO_SLOTS, SLOT_ORIGIN_CLUSTER, false, SLOT_ORIGIN_CLUSTER, true },
+		{ start_follower, NO_SLOTS, SLOT_ORIGIN_PRIMARY, false, SLOT_ORIGIN_COPY, true },
+		{ start_follower, NO_SLOTS, SLOT_ORIGIN_COPY, true, SLOT_ORIGIN_LOCAL, false },
+		{ start_follower, NULL, SLOT_ORIGIN_PRIMARY, false, SLOT_ORIGIN_PRIMARY, false },
+		{ start_follower, SUB_RETAINED, SLOT_ORIGIN_UNKNOWN, false, SLOT_ORIGIN_CLUSTER, false },
+		{ start_follower, SUB_IS(PERMANENT), SLOT_ORIGIN_CLUSTER, false, SLOT_ORIGIN_COPY, false },
+		{ start_follower, SUB_IS(PHYSICAL), SLOT_ORIGIN_CLUSTER, false, SLOT_ORIGIN_COPY, false },
+		{ start_follower, SUB_IS(PHYSICAL), SLOT_ORIGIN_LOCAL, false, SLOT_ORIGIN_LOCAL, false },
+	};
+
+	(void) state;
+	for (size_t i = 0; i < sizeof(table) / sizeof(table[0]); i++)
+	{
+		SlotFacts facts;
+		SlotOrigin next;
+
+		start_keeping(table[i].start, table[i].status);
+		add_marked("sub", table[i].mark)->is_active = table[i].is_active;
+		tell_postgres();
+		tick(1000);
+		tick(2 * settings.loop_wait_ms);
+		facts = ha_slots_facts(node);
+		next = slot_origin(&facts, &postgres.slots[0]);
+		name_index_clear(&facts.listed);
+		if (next != table[i].next || has_asked(HA_DROP_SLOT, "sub") != table[i].is_dropped ||
+			(has_asked(HA_ADVANCE_SLOT, "sub") && next == SLOT_ORIGIN_LOCAL))
+			fail_msg("row %zu: origin %d, %d drops", i, next, count(HA_DROP_SLOT));
+	}
+}
+
+/* An undeclared physical slot that is lost is reported, and no member creates it again. */
+static void
+reports_a_lost_physical_slot(void **state)
+{
+	(void) state;
+	for (int is_invalidated = 0; is_invalidated <= 1; is_invalidated++)
+	{
+		start_keeping(start_leader, SUB_IS(PHYSICAL));
+		if (is_invalidated)
+			add_marked("sub", SLOT_ORIGIN_PRIMARY)->is_lost = true;
+		assert_non_null(strstr(publish_status(), "{\"kind\":\"physical\",\"lost\":true}"));
+		tick(3 * settings.loop_wait_ms);
+		assert_true(reports(CONCERN_SLOT_LOST));
+		assert_false(has_asked(HA_CREATE_SLOT, "sub") || has_asked(HA_DROP_SLOT, "sub"));
+	}
+	remove_last_slot();
+	tell_postgres();
+	tick(1000);
+	assert_false(reports(CONCERN_SLOT_LOST));
+
+	start_keeping(start_follower, SUB_IS("{\"kind\":\"physical\",\"lost\":true}"));
+	tick(1000);
+	assert_false(has_asked(HA_CREATE_SLOT, "sub"));
+	start_keeping(start_follower, SUB_IS(PHYSICAL));
+	tick(1000);
+	assert_true(has_asked(HA_CREATE_SLOT, "sub"));
+}
+
+/* Patroni 3 publishes no list once the last declaration is removed. */
+static void
+drops_copies_under_patroni_3(void **state)
+{
+	(void) state;
+	start_keeping(start_follower, "{\"optime\":1}");
+	set_member("node2", "");
+	tell_view();
+	add_logical("sub")->mark.origin = SLOT_ORIGIN_COPY;
+	tell_postgres();
+	tick(1000);
+	assert_true(has_asked(HA_DROP_SLOT, "sub"));
+}
+
+#define SUB_AS(plugin) \
+	"{\"sub\":{\"type\":\"logical\",\"database\":\"app\",\"plugin\":\"" plugin "\"}}"
+
+/* The slot stays and is copied, whatever its declaration says. */
+static void
+overrules_a_contradicting_declaration(void **state)
+{
+	static const char *const declarations[] = { "{\"sub\":null}", SUB_AS("test_decoding") };
+
+	(void) state;
+	for (int i = 0; i < 2; i++)
+	{
+		start_keeping(start_leader, NULL);
+		add_logical("sub");
+		tell_postgres();
+		use_slots(declarations[i], "");
+		assert_non_null(strstr(publish_status(), "\"sub\":" KEPT));
+		tick(3 * settings.loop_wait_ms);
+		assert_int_equal(count(HA_DROP_SLOT), 0);
+		assert_true(reports(CONCERN_SLOT_MISSING));
+
+		start_keeping(start_follower, SUB_IS(KEPT));
+		add_logical("sub")->mark.origin = SLOT_ORIGIN_COPY;
+		tell_postgres();
+		use_slots(declarations[i], "");
+		tick(3 * settings.loop_wait_ms);
+		assert_int_equal(count(HA_DROP_SLOT), 0);
+		assert_non_null(strstr(last(HA_COPY_SLOTS)->text, "\"sub\""));
+	}
+}
+
 int
 main(void)
 {
@@ -989,6 +1129,10 @@ main(void)
 		TEST(switches_over_with_the_slots),
 		TEST(favors_no_candidate_without_slots),
 		TEST(sends_feedback_only_for_copies),
+		TEST(decides_about_physical_slots),
+		TEST(reports_a_lost_physical_slot),
+		TEST(drops_copies_under_patroni_3),
+		TEST(overrules_a_contradicting_declaration),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

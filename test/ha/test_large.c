@@ -153,6 +153,7 @@ drops_only_unwanted_slots(void **state)
 	add_numbered_slots("s");
 	add_numbered_slots("theirs");
 	add_slot("unwanted");
+	postgres.slots[postgres.n_slots - 1].mark.origin = SLOT_ORIGIN_CLUSTER;
 	tick(HA_SLOTS_PAUSE_MS);
 	tell_postgres();
 	tick(HA_SLOTS_PAUSE_MS);

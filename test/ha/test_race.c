@@ -498,7 +498,8 @@ slots_of_absent_members_outlast_a_lost_dcs(void **state)
 	dcs_lost();
 	settings.use_slots = true;
 	settings.member_slots_ttl_ms = 60000;
-	postgres.slots[postgres.n_slots++] = (HaSlot){ .name = "node4", .restart_lsn = 1000 };
+	postgres.slots[postgres.n_slots++] =
+		(HaSlot){ .name = "node4", .restart_lsn = 1000, .mark.origin = SLOT_ORIGIN_CLUSTER };
 	tell_all();
 	tick(1000);
 	tick(86400000);

@@ -250,7 +250,7 @@ ignores(const char *matchers, const char *name, const char *database, const char
 	strcpy(slot.database, database);
 	strcpy(slot.plugin, plugin);
 	slot_configs_read(&configs, "", matchers);
-	return slot_is_ignored(&configs, &slot) || slot_is_transient(&(HaSettings){ 0 }, &slot);
+	return slot_is_ignored(&configs, &slot) || slot_is_transient(&slot);
 }
 
 static void
@@ -267,11 +267,10 @@ matchers(void **state)
 	assert_false(ignores("[{\"database\":\"e\"}]", "a", "d", "p"));
 	assert_false(ignores("[{\"database\":\"d\"}]", "a", "", ""));
 	assert_false(ignores("[{\"plugin\":\"q\"}]", "a", "d", "p"));
-	/* those of a table that is being copied, and of a shard that is being moved */
-	assert_true(ignores("", "pg_16394_sync_16385_7212345678901234567", "d", "pgoutput"));
-	assert_true(ignores("", "citus_shard_move_slot_1_2", "d", "pgoutput"));
-	assert_false(ignores("", "pg_16394_sync_16385_x", "d", "pgoutput"));
-	assert_false(ignores("", "pg_16394_sync_16385_72", "", ""));
+	/* only the server's own slot is recognized by its name alone */
+	assert_true(ignores("", "pg_conflict_detection", "", ""));
+	assert_false(ignores("", "citus_shard_move_slot_1_2", "d", "pgoutput"));
+	assert_false(ignores("", "pg_16394_sync_16385_7212345678901234567", "d", "pgoutput"));
 	/* the name of the database is not known: left alone */
 	assert_true(ignores("[{\"database\":\"e\"}]", "a", "", "p"));
 }

@@ -301,7 +301,8 @@ test_dynamic_configuration(void **state)
 	Node *node = *state;
 
 	need_etcd();
-	assert_int_equal(node->n_settings, 1);
+	/* the first view has also shown that no copy of a slot needs hot_standby_feedback */
+	assert_int_equal(node->n_settings, 2);
 	put_config(node, "{\"ttl\":20,\"loop_wait\":7,\"retry_timeout\":5}");
 	assert_int_equal(node->loop_wait_ms, 7000);
 	assert_int_equal(host_settings(node->host)->ttl_ms, 20000);

@@ -148,6 +148,7 @@ look_at_connections(int node, HaPostgres *postgres)
 	for (int i = 0; i < server->n_slots; i++)
 	{
 		memcpy(postgres->slots[i].name, server->slots[i], sizeof(postgres->slots[i].name));
+		postgres->slots[i].mark.origin = SLOT_ORIGIN_CLUSTER; /* only workers create slots here */
 		postgres->slots[i].restart_lsn = sim.node[node].data.checkpoint_redo;
 		for (int k = 0; k < SIM_NODES_MAX; k++)
 		{

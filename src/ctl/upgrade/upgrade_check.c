@@ -64,7 +64,7 @@ static const struct
 	  "SELECT string_agg(slot_name, ', ') FROM pg_replication_slots WHERE slot_type = 'logical' "
 	  "AND NOT active AND current_setting('server_version_num')::int >= 170000" },
 	{ false, KEY_OF(operation, notes),
-	  "the upgrade loses the logical slots that exist only on this standby",
+	  "the upgrade loses the slots that exist only on this standby",
 	  "SELECT string_agg(slot_name, ', ') FROM pg_replication_slots WHERE pg_is_in_recovery() AND "
 	  "pg_read_file(format('pg_replslot/%s/patroni_origin', slot_name), 0, 5, true) = 'local'" },
 	{ false, KEY_OF(operation, problems), "move out of the data directory the tablespaces",

@@ -720,7 +720,7 @@ is_outdated_copy(Upgrade *up, const char *directory)
 	const json_t *declared =
 		json_object_get(json_object_get(read_key(up, "config"), "slots"), name);
 	char *mark = file_read(upgrade_text(up, "%s/patroni_origin", directory), 1024, NULL);
-	bool has_mark = mark != NULL;
+	bool has_mark = mark != NULL && strncmp(mark, "cluster", 7) != 0;
 	bool is_local = has_mark && strncmp(mark, "local", 5) == 0;
 
 	free(mark);

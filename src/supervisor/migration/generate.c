@@ -33,9 +33,6 @@
 
 #define FIXME "FIXME"
 
-#define HAS_LOGICAL_SLOTS_SQL \
-	"SELECT EXISTS (SELECT FROM pg_catalog.pg_replication_slots WHERE slot_type = 'logical')"
-
 /* A value in double quotes, as YAML reads it. */
 static void
 put_text(FILE *out, const char *text)
@@ -129,8 +126,6 @@ put_cluster(FILE *out, PGconn *conn)
 		"wal_keep_size",
 		"track_commit_timestamp",
 	};
-	PGresult *slots = PQexec(conn, SLOTS_TO_IGNORE_SQL);
-	char has_logical_slots[2];
 
 	fputs("\nbootstrap:\n  attach_only: true\n"
 		  "  dcs:\n    postgresql:\n      use_pg_rewind: true\n      parameters:\n",
@@ -147,17 +142,6 @@ put_cluster(FILE *out, PGconn *conn)
 		fputs("        ", out);
 		put(out, parameters[i], value, NULL);
 	}
-	ask(conn, HAS_LOGICAL_SLOTS_SQL, "f", has_logical_slots, sizeof(has_logical_slots));
-	if (has_logical_slots[0] == 't')
-		fputs("    keep_logical_slots: true  # copies them to the standbys\n", out);
-	if (PQntuples(slots) > 0)
-		fputs("    ignore_slots:  # their consumers are not members yet\n", out);
-	for (int i = 0; i < PQntuples(slots); i++)
-	{
-		fputs("      - ", out);
-		put(out, "name", PQgetvalue(slots, i, 0), NULL);
-	}
-	PQclear(slots);
 }
 
 static void

@@ -316,7 +316,7 @@ sub start_application
 	my ($self) = @_;
 	my $primary = $self->primary;
 
-	if ($self->on($primary, 'patroni_ctl show-config') !~ /^keep_logical_slots: true/m)
+	if ($self->on($primary, 'patroni_ctl show-config') !~ /^ +wal_level: "?logical/m)
 	{
 		$self->on($primary, $self->manual('replication#Replication slots', 'patroni_ctl edit-config'));
 	}
