@@ -66,6 +66,12 @@ for my $name ($can_decode_on_standby ? qw(declared feed) : ())
 
 # --- a declaration that contradicts a slot ---
 
+like($primary->ctl('edit-config', $cluster->{scope}, qw(--force --set slots.feed.database=postgres --set slots.feed.plugin=test_decoding)),
+	qr/^1 .*cannot declare replication slot "feed" as physical.*without "type: logical"/s, 'a declaration without a type is refused');
+like(edit_by_sql({ barman => \%feed }), qr/cannot declare replication slot "barman" as logical/, 'SQL refuses the other type');
+like(edit_by_sql({ declared => { plugin => 'pgoutput' } }), qr/exists with plugin "test_decoding"/, 'and another plugin');
+is(edit_by_sql({ feed => \%feed, barman => { type => 'physical' } }), '', 'declarations that match are accepted');
+
 my $config = $cluster->key_json('config');
 $config->{slots} = { feed => { type => 'physical' }, barman => \%feed, declared => { %feed, plugin => 'pgoutput' } };
 $cluster->put_key('config', JSON::PP::encode_json($config));

@@ -28,6 +28,7 @@
 #include "ctl/parameter_trial.h"
 #include "ctl/schedule.h"
 #include "ctl/store_update.h"
+#include "ha/slot_declaration.h"
 #include "postgres/program.h"
 
 #define TEXT_SIZE_MAX (1024 * 1024)
@@ -320,6 +321,12 @@ refuse_mistakes(Ctl *ctl, const CtlCluster *cluster, const json_t *config, const
 		 !sync_mode_allows_change(&cluster->groups[0].view, config_json, &error) ||
 		 !dynamic_size_fits(config_json, before, store_section(ctl->document), &error)) &&
 		client_program(ctl, cluster) != CTL_PROGRAM_PATRONI)
+	{
+		free(before);
+		(void) ctl_report(&error);
+		return true;
+	}
+	if (!slot_declarations_fit(config_json, &cluster->groups[0].view, &error))
 	{
 		free(before);
 		(void) ctl_report(&error);

@@ -8,6 +8,7 @@
 #include "situations.h"
 
 #include "cluster/concerns.h"
+#include "ha/slot_declaration.h"
 
 static HaSlot *
 add_slot(const char *name)
@@ -1097,6 +1098,44 @@ overrules_a_contradicting_declaration(void **state)
 	}
 }
 
+#define SLOTS(entries) "{\"slots\":" entries "}"
+
+static void
+refuses_a_contradicting_declaration(void **state)
+{
+	static const struct
+	{
+		const char *status;
+		const char *before;
+		const char *after;
+		bool fits;
+	} table[] = {
+		{ SUB_IS(KEPT), "{}", SLOTS(SUB_AS("pgoutput")), true },
+		{ SUB_IS(KEPT), "{}", SLOTS(SUB_AS("wal2json")), false },
+		{ SUB_IS(KEPT), "{}", SLOTS("{\"sub\":null}"), false },
+		{ SUB_IS(KEPT), "{}", "{\"permanent_slots\":{\"sub\":null}}", false },
+		{ SUB_IS(KEPT), SLOTS("{\"sub\":null}"), SLOTS("{\"sub\":null}"), true },
+		{ SUB_IS("{\"kind\":\"kept\",\"lost\":true}"), "{}", SLOTS("{\"sub\":null}"), true },
+		{ SUB_IS(PHYSICAL), "{}", SLOTS("{\"sub\":null}"), true },
+		{ SUB_IS(PHYSICAL), "{}", SLOTS(SUB_AS("pgoutput")), false },
+		{ SUB_IS(PERMANENT), SLOTS(SUB_AS("pgoutput")), SLOTS(SUB_AS("wal2json")), false },
+		{ SUB_IS(PERMANENT), SLOTS("{\"sub\":null}"), SLOTS(SUB_AS("pgoutput")), false },
+		{ SUB_IS(PERMANENT), SLOTS(SUB_AS("pgoutput")), "{}", true },
+	};
+
+	(void) state;
+	for (size_t i = 0; i < sizeof(table) / sizeof(table[0]); i++)
+	{
+		ClusterView cluster = { .config_json = (char *) table[i].before };
+		Error error;
+
+		status_from_text(&cluster.status, table[i].status);
+		if (slot_declarations_fit(table[i].after, &cluster, &error) != table[i].fits)
+			fail_msg("row %zu", i);
+		free(cluster.status.slots);
+	}
+}
+
 int
 main(void)
 {
@@ -1133,6 +1172,7 @@ main(void)
 		TEST(reports_a_lost_physical_slot),
 		TEST(drops_copies_under_patroni_3),
 		TEST(overrules_a_contradicting_declaration),
+		TEST(refuses_a_contradicting_declaration),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
