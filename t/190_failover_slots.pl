@@ -9,7 +9,7 @@ use Test::More;
 
 plan skip_all => 'this server has no failover slots' if qx(pg_config --version) =~ /^PostgreSQL 1[56]\b/;
 
-my $cluster = PatroniCluster->new('failover_slots', members => 2, dcs => { SHORT_LEASE },
+my $cluster = PatroniCluster->new('failover_slots', members => 2, dcs => { SHORT_LEASE, ignore_slots => [ { name => 'alone' } ] },
 	parameters => { wal_level => 'logical', sync_replication_slots => 'on', hot_standby_feedback => 'on' });
 $cluster->start;
 $cluster->create_writes_table;
@@ -89,7 +89,7 @@ $cluster->wait_for('the copy is where the consumer has stopped', sub {
 	return $second->sql($position) eq $first->sql($position);
 });
 
-# one that only this server has: nothing is synchronized on the other now
+# one that only this server has: nothing is synchronized on the other now, and an ignored slot is not copied
 $second->sql($_) for 'ALTER SYSTEM SET sync_replication_slots = off', 'SELECT pg_reload_conf()';
 $second->wait_for_sql(q{SELECT NOT EXISTS (SELECT FROM pg_stat_activity WHERE backend_type = 'slotsync worker')});
 create_slot('alone');

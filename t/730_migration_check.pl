@@ -79,6 +79,8 @@ like(check('migration'), qr/^0 .*connector: these slots are not declared/s, 'an 
 is(check('migration', dynamic => '{"synchronous_mode": false, "slots": {"connector": {"type": "logical", "database": "app", "plugin": "pgoutput"}}}'), '0 ', 'a declared one is not');
 like(check('migration', dynamic => '{"ignore_slots": [{"name": "connector"}]}'), qr/^0 .*connector: these slots are not copied/s, 'an ignored one is');
 like(check('rollback'), qr/^1 .*connector: Patroni would drop these slots/s, 'an undeclared slot prevents a rollback');
+like(check('downgrade=1.8.0'), qr/^1 .*connector: members of version 1.8 drop/s, '... and a downgrade');
+is(check('downgrade=1.8.0', dynamic => '{"keep_logical_slots": true}'), '0 ', '... unless that release keeps it');
 unlink "$base/data/pg_replslot/connector/state";
 PatroniCluster::spew("$base/data/pg_replslot/connector/patroni_origin", "primary 0\n");
 like(check('rollback'), qr/^1 .*connector: Patroni would drop these slots/s, 'also a physical one');

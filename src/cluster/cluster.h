@@ -171,8 +171,9 @@ typedef enum ClusterSlotKind
 {
 	CLUSTER_SLOT_OTHER,		/* it need not, or the leader does not say */
 	CLUSTER_SLOT_PERMANENT, /* it is in "slots" */
-	CLUSTER_SLOT_KEPT,		/* keep_logical_slots */
+	CLUSTER_SLOT_KEPT,		/* it is logical, and not in "slots" */
 	CLUSTER_SLOT_FAILOVER,	/* PostgreSQL synchronizes it */
+	CLUSTER_SLOT_PHYSICAL,	/* it is physical, and not in "slots" */
 } ClusterSlotKind;
 
 typedef struct ClusterSlot
@@ -182,6 +183,7 @@ typedef struct ClusterSlot
 	ClusterSlotKind kind; /* ours */
 	bool is_lost;		  /* ours: its consumer cannot continue on the leader */
 	int64_t generation;	  /* ours: see SlotMark; 0 = not known */
+	char plugin[64];	  /* ours: of a user's logical slot; "" = physical, or not known */
 } ClusterSlot;
 
 /* The position of a slot that was left behind by a restore, an upgrade or a change of the site. */

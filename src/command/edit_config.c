@@ -22,6 +22,7 @@
 #include "cluster/sync_mode.h"
 #include "config/mask.h"
 #include "config/setting_units.h"
+#include "ha/slot_declaration.h"
 
 #define ATTEMPTS  100 /* each lost one is the success of another client */
 #define NAMES_MAX 400
@@ -187,7 +188,8 @@ check(Command *command, const CommandNode *node, Answer *answer)
 	if (!multisite_allows_dynamic(node->settings->document, command->value, view->config_json,
 								  &error))
 		return refuse(answer, ANSWER_INVALID, error.message, NULL);
-	if (!sync_mode_allows_change(view, command->value, &error))
+	if (!sync_mode_allows_change(view, command->value, &error) ||
+		!slot_declarations_fit(command->value, view, &error))
 	{
 		answer_set(answer, ANSWER_INVALID, error.message, error.detail, error.hint);
 		return COMMAND_END;

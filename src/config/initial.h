@@ -15,10 +15,6 @@
 #define KEEPALIVES_INTERVAL "5"
 #define KEEPALIVES_COUNT	"4"
 
-#define SLOTS_TO_IGNORE_SQL \
-	"SELECT slot_name FROM pg_catalog.pg_replication_slots " \
-	"WHERE slot_type = 'physical' AND NOT temporary ORDER BY 1"
-
 /* settings.h declares settings_initial_dynamic(). */
 extern void initial_write(FILE *out, bool is_synchronous);
 

@@ -93,7 +93,6 @@ typedef struct HaSettings
 	SyncSites	sync_sites;
 	int64_t		maximum_lag_on_syncnode;	/* bytes, <= 0 off */
 	bool		use_slots;
-	bool keep_logical_slots;
 	bool is_citus;
 	int64_t		member_slots_ttl_ms;
 	bool		use_pg_rewind;
@@ -171,16 +170,17 @@ typedef enum HaArchiveReplay
 	HA_ARCHIVE_REPLAYED,
 } HaArchiveReplay;
 
-/* Where a logical slot comes from.  slot_role.c has the transitions. */
+/* Where a slot comes from.  slot_role.c has the transitions. */
 typedef enum SlotOrigin
 {
 	SLOT_ORIGIN_UNKNOWN,
 	SLOT_ORIGIN_LOCAL,	 /* its consumer uses it on this server only */
 	SLOT_ORIGIN_PRIMARY, /* its consumer follows the primary, which this server is or was last */
 	SLOT_ORIGIN_COPY,	 /* it represents such a slot of another member */
+	SLOT_ORIGIN_CLUSTER, /* a physical one that exists for a member or because it is declared */
 } SlotOrigin;
 
-/* The evidence that is stored with a logical slot, and is dropped with it. */
+/* The evidence that is stored with a slot, and is dropped with it. */
 typedef struct SlotMark
 {
 	SlotOrigin origin;

@@ -65,15 +65,12 @@ warn_of_ignored_slot(Check *check, const json_t *slot)
 		is_listed |= entry_matches(entry, slot);
 	}
 	if (is_listed)
-		check_found(check, CHECK_SLOT_NOT_KEPT,
-					is_logical(slot) ? "To keep it, set keep_logical_slots and remove its entry "
-									   "from ignore_slots: patroni_ctl edit-config"
-									 : "If it is no longer used, remove its entry from "
-									   "ignore_slots. To keep it, also run: "
-									   "patroni_ctl edit-config --set slots.NAME.type=physical",
-					"slot \"%s\" is in ignore_slots, so it is not copied, and a new primary will "
-					"not have it",
-					text_of(slot, "name"));
+		check_found(
+			check, CHECK_SLOT_NOT_KEPT,
+			"To have it copied, remove its entry from ignore_slots: patroni_ctl edit-config",
+			"slot \"%s\" is in ignore_slots, so it is not copied, and a new primary will "
+			"not have it",
+			text_of(slot, "name"));
 }
 
 static void
@@ -87,15 +84,6 @@ warn_of_slots(Check *check)
 	json_array_foreach(json_object_get(check->overview, "slots"), i, slot)
 	{
 		warn_of_ignored_slot(check, slot);
-		if (check->member == check->group->leader_member &&
-			strcmp(text_of(slot, "kind"), "foreign") == 0)
-			check_found(
-				check, CHECK_SLOT_NOT_KEPT,
-				is_logical(slot)
-					? "To keep it: patroni_ctl edit-config --set keep_logical_slots=true"
-					: "To keep it: patroni_ctl edit-config --set slots.NAME.type=physical",
-				"slot \"%s\" is dropped when its consumer disconnects, and is lost in a failover",
-				text_of(slot, "name"));
 	}
 }
 

@@ -242,9 +242,8 @@ static bool
 write_bootstrap(FILE *out, const Server *server, bool is_synchronous, Error *error)
 {
 	PGresult *parameters = local_server_query(server->conn, PARAMETERS_QUERY, NULL, error);
-	PGresult *slots = local_server_query(server->conn, SLOTS_TO_IGNORE_SQL, NULL, error);
 	const char *names = fact(server, FACT_SYNC_NAMES);
-	bool ok = parameters != NULL && slots != NULL;
+	bool ok = parameters != NULL;
 
 	fputs("\nbootstrap:  # used once; later: patroni_ctl edit-config\n"
 		  "  attach_only: true  # a node without data waits for the existing server\n",
@@ -264,12 +263,7 @@ write_bootstrap(FILE *out, const Server *server, bool is_synchronous, Error *err
 				"    synchronous_node_count: %ld  # as in synchronous_standby_names\n"
 				"    synchronous_mode_strict: true  # commits still wait if no standby is up\n",
 				count_required_standbys(names));
-	if (PQntuples(slots) > 0)
-		fputs("    ignore_slots:  # these existed before, and are not dropped\n", out);
-	for (int i = 0; i < PQntuples(slots); i++)
-		fprintf(out, "      - name: \"%s\"\n", PQgetvalue(slots, i, 0));
 	PQclear(parameters);
-	PQclear(slots);
 	return ok;
 }
 
