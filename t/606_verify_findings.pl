@@ -65,7 +65,7 @@ like(verify_after(q{CREATE COLLATION moved (provider = icu, locale = 'en')},
 	qr/^1 .*could not check backup \S+ collation "moved"/s, 'an index cannot be checked with another version of its collation');
 is($cluster->key_json('backup')->{notes}{$label}{verify_error}, undef, '... and is not recorded as damaged');
 like($node->ctl(qw(copy create --latest)), qr/^0 .*collation "moved" of database "postgres" .*REINDEX/s, 'a copy of that backup comes with a warning');
-like($node->ctl(qw(copy remove --force)), qr/^0 /, 'the copy is removed');
+like($node->ctl(qw(copy remove)), qr/^0 /, 'the copy is removed');
 
 like(verify_after('CREATE TABLE broken AS SELECT 1',
 		q{UPDATE pg_class SET relfrozenxid = txid_current()::text::xid WHERE relname = 'broken'}),

@@ -121,6 +121,6 @@ $hosts->soon('the DCS has a quorum at the new addresses', qr/^0 (?!.*example)/s,
 $hosts->on($_, 'systemctl restart patroni_supervisor@main') for @nodes;
 $hosts->soon('the cluster is healthy', qr/^0 (?!.*example).*Health: healthy \(3 of 3/s, 1, 'patroni_ctl list');
 
-like($hosts->run_on(1, 'patroni_ctl node add db4 --force'), qr/^0 .*node export db4 \| ssh db4.example.com /s, '"node add" completes a short name too');
+like($hosts->run_on(1, 'patroni_ctl node add db4'), qr/^0 .*node export db4 \| ssh db4.example.com /s, '"node add" completes a short name too');
 
 done_testing();

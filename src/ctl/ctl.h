@@ -186,7 +186,6 @@ typedef struct CtlCommand
 	int (*run)(Ctl *ctl);
 	const char *examples;				  /* shell commands, one on each line */
 	const struct CtlCommand *subcommands; /* or NULL; ends with a row without a name */
-	const char *ignored; /* further options that all its subcommands accept; see tree.c */
 } CtlCommand;
 
 #define CTL_PAIRS_MAX 4096

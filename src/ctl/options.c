@@ -37,14 +37,13 @@ next_name(const char **p, char name[40], bool *is_hidden)
 	return length > 0;
 }
 
-/* "names" may be NULL. */
 static bool
 has_name(const char *names, const char *wanted)
 {
 	char name[40];
 	bool is_hidden = false;
 
-	while (names != NULL && next_name(&names, name, &is_hidden))
+	while (next_name(&names, name, &is_hidden))
 		if (strcmp(name, wanted) == 0)
 			return true;
 	return false;
@@ -509,8 +508,7 @@ find_misplaced_option(const Ctl *ctl)
 
 			if ((ctl->flags[option->id] || ctl->values[option->id] != NULL) &&
 				find_option(options_of(ctl), name) == NULL &&
-				find_option(ctl->command->options, name) == NULL &&
-				!has_name(ctl->command->ignored, name))
+				find_option(ctl->command->options, name) == NULL)
 				return name;
 		}
 	return NULL;

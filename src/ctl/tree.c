@@ -11,8 +11,7 @@
  * internal, and is not listed.
  *
  * Options may precede the subcommand, so within a command a name always has the same ID and type.
- * A subcommand shows only the options that affect it.  Because scripts may pass them, it also
- * accepts those of its command and those in "ignored".
+ * A subcommand shows only the options that affect it, and also accepts those of its command.
  *-------------------------------------------------------------------------
  */
 #include "ctl/tree.h"
@@ -901,7 +900,6 @@ const CtlCommand ctl_commands[] = {
 			  "See docs/backup-restore.md.",
 	  .arguments = SUBCOMMAND, .has_default_group = true,
 	  .options = group_format_options, .run = command_backup, .subcommands = backup_commands,
-	  .ignored = "--force",
 	  .examples = "patroni_ctl backup enable --repository /mnt/backup\n"
 				  "patroni_ctl backup list" },
 	{ .name = "check",
@@ -923,8 +921,6 @@ const CtlCommand ctl_commands[] = {
 			  "See docs/reference/copies.md.",
 	  .arguments = SUBCOMMAND,
 	  .options = format_options, .run = command_copy, .subcommands = copy_commands,
-	  .ignored = "--repository --stanza --pgbackrest-config --repo --bin-dir --accept-data-loss "
-				 "--force",
 	  .examples = "patroni_ctl copy drops\n"
 				  "patroni_ctl copy create --database shop --lsn 0/3000060\n"
 				  "patroni_ctl copy restore --table orders\n"
@@ -1032,7 +1028,6 @@ const CtlCommand ctl_commands[] = {
 			  "See docs/operations.md#adding-a-node.",
 	  .arguments = SUBCOMMAND, .has_default_group = true,
 	  .options = format_options, .run = command_node, .subcommands = node_commands,
-	  .ignored = "--group --timeout --force --override",
 	  .examples = "patroni_ctl node add 10.0.0.4\n"
 				  "patroni_ctl node export 10.0.0.4 | ssh 10.0.0.4 patroni_ctl node join" },
 	{ .name = "pause",
@@ -1212,7 +1207,6 @@ const CtlCommand ctl_commands[] = {
 			  "See docs/dcs.md.",
 	  .arguments = SUBCOMMAND,
 	  .options = format_options, .run = command_store, .subcommands = store_commands,
-	  .ignored = "--force --override",
 	  .examples = "patroni_ctl store" },
 	{ .name = "switchover",
 	  .help = "Switch over to a standby.\n"
@@ -1233,7 +1227,6 @@ const CtlCommand ctl_commands[] = {
 			  "See docs/major-upgrade.md.",
 	  .arguments = SUBCOMMAND,
 	  .options = upgrade_options, .run = command_upgrade, .subcommands = upgrade_commands,
-	  .ignored = "--other-site-is-off",
 	  .examples = "patroni_ctl upgrade check --to 18\n"
 				  "patroni_ctl upgrade --to 18 --keep 10.0.0.3\n"
 				  "patroni_ctl upgrade finish" },

@@ -243,7 +243,7 @@ sub replace_node_by_platform
 	my $pod = $self->primary;
 	my ($name, $node) = ($self->name_of($pod), $self->node_of($pod));
 
-	$self->refuses($pod, "patroni_ctl node $_ --force", qr/kubernetes\.md/) for "replace $name 10.0.0.254", "remove $name", 'add 10.0.0.254';
+	$self->refuses($pod, "patroni_ctl node $_", qr/kubernetes\.md/) for "replace $name 10.0.0.254 --force", "remove $name --force", 'add 10.0.0.254';
 	$self->on($pod, 'touch /var/lib/postgresql/volume/old');
 	$self->admin("provision $node");
 	$self->follow('Replacing a node', "kubectl delete $_", 'batman-1' => $name) for '--wait', 'pod';
