@@ -43,7 +43,7 @@ $cluster->ctl_prints('nothing to do', qr/^(No changes to apply on member node2|R
 my $before = $second->started_at;
 $cluster->ctl_prints('one member', qr/^Success: restart on member node2$/m, 'restart', $scope, 'node2', '--force');
 isnt($second->started_at, $before, 'which has been restarted');
-$cluster->ctl_prints('asks', qr/\[now\]: Are you sure you want to restart members node1\? \[y\/N\]: Restart if the PostgreSQL version is less than provided \(e\.g\. 9\.5\.2\)  \[\]: Failed: restart for member node1, status code=503, \(restart conditions are not satisfied\)$/m,
+$cluster->ctl_is_refused('asks', qr/\[now\]: Are you sure you want to restart members node1\? \[y\/N\]: Restart if the PostgreSQL version is less than provided \(e\.g\. 9\.5\.2\)  \[\]: Failed: restart for member node1, status code=503, \(restart conditions are not satisfied\)$/m,
 	{ input => "\ny\n9.6.1\n" }, 'restart', $scope, '-r', 'leader');
 $cluster->ctl_prints('scheduled', qr/^Success: restart scheduled on member node2$/m, 'restart', $scope, 'node2', '--force',
 	'--scheduled', '2030-01-02T03:04:05+01:00', '--pg-version', '15.9');
@@ -51,7 +51,7 @@ $cluster->wait_for('the schedule is published', sub { ($cluster->key_json('membe
 $cluster->is_shown_alike('list', '-e', '-f', $_) for qw(pretty tsv json yaml);
 $cluster->ctl_prints('the other schedule wins with --force', qr/^Success: restart scheduled on member node2$/m, 'restart', $scope, 'node2',
 	'--scheduled', '2031-01-02T03:04:05+01:00', '--force');
-$cluster->ctl_prints('one at a time', qr/Failed: another restart is already scheduled on member node2$/m,
+$cluster->ctl_is_refused('one at a time', qr/Failed: another restart is already scheduled on member node2$/m,
 	{ input => "2032-01-01T00:00Z\ny\n\n" }, 'restart', $scope, 'node2');
 $cluster->ctl_prints('by name', qr/^Success: flush scheduled restart for member node2$/m, 'flush', $scope, 'node2', 'restart', '--force');
 $cluster->ctl_prints('nothing', qr/^No scheduled restart for member node1$/m, 'flush', $scope, 'node1', 'restart', '--force');
@@ -78,7 +78,7 @@ $cluster->ctl_prints('waits', qr/Success: cluster management is paused$/, 'pause
 is(($cluster->patroni_ctl('switchover', '--force', '--scheduled', '2030-01-01T00:00Z'))[2],
 	"Error: Can't schedule switchover in the paused state", 'switchover: not scheduled while paused');
 $cluster->ctl_prints('waits', qr/Success: cluster management is resumed$/, 'resume', '--wait');
-$cluster->ctl_prints('refused', qr/^Switchover failed, details: 4\d\d, /m, 'switchover', '--force', '--scheduled', '2020-01-01T00:00Z');
+$cluster->ctl_is_refused('refused', qr/^Switchover failed, details: 4\d\d, /m, 'switchover', '--force', '--scheduled', '2020-01-01T00:00Z');
 $cluster->ctl_prints('with answers', qr/Successfully switched over to "node2"$/m, { input => "node1\nnode2\n\ny\n" }, 'switchover');
 $cluster->wait_for_leader(is => $second);
 $cluster->wait_until_published;

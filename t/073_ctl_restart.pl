@@ -25,13 +25,13 @@ die "unexpected response to POST /restart: $answer->{status}" if $answer->{statu
 my $before = $second->started_at;
 $cluster->ctl_prints('one member', qr/^Success: restart on member node2$/m, 'restart', $scope, 'node2', '--force');
 isnt($second->started_at, $before, 'which has been restarted');
-$cluster->ctl_prints('not if it is new enough', qr/Failed: restart for member node1, status code=503, \(restart conditions are not satisfied\b.*\)$/m,
+$cluster->ctl_is_refused('not if it is new enough', qr/Failed: restart for member node1, status code=503, \(restart conditions are not satisfied\b.*\)$/m,
 	{ input => "\ny\n9.6.1\n" }, 'restart', $scope, '-r', 'leader');
 $cluster->ctl_prints('scheduled', qr/^Success: restart scheduled on member node2$/m, 'restart', $scope, 'node2', '--force',
 	'--scheduled', '2030-01-02T03:04:05+01:00', '--pg-version', '15.99');
 $cluster->wait_for('the schedule is published', sub { ($cluster->key_json('members/node2') // {})->{scheduled_restart} });
 $cluster->ctl_prints('shows it', qr/\| 2030-01-02T0[23]:04:05\S* if version < 15\.99 \|/, 'list');
-$cluster->ctl_prints('one at a time', qr/Failed: another restart is already scheduled on member node2$/m,
+$cluster->ctl_is_refused('one at a time', qr/Failed: another restart is already scheduled on member node2$/m,
 	{ input => "2032-01-01T00:00Z\ny\n\n" }, 'restart', $scope, 'node2');
 $cluster->ctl_prints('the other schedule wins with --force', qr/^Success: restart scheduled on member node2$/m, 'restart', $scope, 'node2',
 	'--scheduled', '2031-01-02T03:04:05+01:00', '--force');

@@ -32,6 +32,7 @@ wait_until_recognized(Ctl *ctl, const CtlCluster *before, bool is_paused)
 	const json_t *configured = json_object_get(before->groups[0].config, "loop_wait");
 	int64_t loop_wait = json_is_integer(configured) ? json_integer_value(configured) : 10;
 	int64_t until_ms = clock_now_ms() + (loop_wait + 1) * 1000;
+	int status = CTL_EXIT_OK;
 	CtlMembers remaining;
 	CtlCluster *now;
 
@@ -61,15 +62,18 @@ wait_until_recognized(Ctl *ctl, const CtlCluster *before, bool is_paused)
 		if (kept == 0)
 			printf("Success: cluster management is %s\n", is_paused ? "paused" : "resumed");
 		else if (is_over)
+		{
 			printf("%s members didn't recognized pause state after %lld seconds\n", names,
 				   (long long) loop_wait);
+			status = ctl_refusal_code(ctl);
+		}
 		free(names);
 		if (kept == 0 || is_over)
 			break;
 		(void) cluster_await(ctl, now, until_ms);
 	}
 	cluster_unload(now);
-	return CTL_EXIT_OK;
+	return status;
 }
 
 /* Tell the first member that answers. */
@@ -92,7 +96,7 @@ ask_for_pause(Ctl *ctl, CtlCluster *cluster, bool is_paused)
 			ctl_warn("Member %s is not accessible", members.items[i]->known.name);
 			continue;
 		}
-		status = CTL_EXIT_OK;
+		status = answer.status == 200 ? CTL_EXIT_OK : ctl_refusal_code(ctl);
 		if (answer.status != 200)
 			printf("Failed: %s cluster management status code=%d, (%s)\n",
 				   is_paused ? "pause" : "resume", answer.status, answer.text);

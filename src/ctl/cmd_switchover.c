@@ -341,7 +341,7 @@ report_briefly(const Change *change, RestAnswer *answer)
 	return ok ? CTL_EXIT_OK : CTL_EXIT_ERROR;
 }
 
-/* Give the order; what comes of it is shown, and is no error of ours. */
+/* Send the request and print its result.  Returns the exit code. */
 static int
 carry_out(Change *change)
 {
@@ -387,7 +387,7 @@ carry_out(Change *change)
 		if (strstr(answer.text, "no good candidates") != NULL)
 			print_unfit_candidates(change);
 		client_answer_free(&answer);
-		return CTL_EXIT_OK;
+		return ctl_refusal_code(ctl);
 	}
 	after = cluster_load(ctl, change->cluster->name);
 	ctl_timestamp(now, true);

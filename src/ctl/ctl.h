@@ -234,6 +234,8 @@ extern void ctl_set_outcome(AnswerOutcome outcome, const char *message);
 extern bool ctl_report(const Error *error);
 /* The same where false is the answer. */
 #define ctl_refuse(...) (ctl_fail(__VA_ARGS__) == CTL_EXIT_OK)
+extern bool ctl_is_patronictl(const Ctl *ctl);
+extern int ctl_refusal_code(const Ctl *ctl);
 /* "<time> - WARNING - ..." on standard error. */
 extern void ctl_warn(const char *format, ...) PRINTF_LIKE(1, 2);
 extern void ctl_timestamp(char text[40], bool with_fraction);

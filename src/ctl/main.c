@@ -42,10 +42,7 @@ terminated(int signal_number)
 	raise(signal_number);
 }
 
-/*
- * patronictl exits with 0 from these commands whatever a member answers, and its scripts may rely on
- * that.  Returns the exit code after a member has denied access.
- */
+/* Explain that a member has denied access to one of these commands.  Returns the exit code. */
 static int
 report_denial(const Ctl *ctl, int status)
 {
@@ -67,7 +64,7 @@ report_denial(const Ctl *ctl, int status)
 		error_hint(&error, "Check restapi.authentication, restapi.allowlist and "
 						   "restapi.verify_client in the member's file. One of them must be set.");
 	(void) ctl_report(&error);
-	return strcmp(ctl->program, "patronictl") == 0 ? status : CTL_EXIT_ERROR;
+	return ctl_is_patronictl(ctl) ? status : CTL_EXIT_ERROR;
 }
 
 /* Is it "proxy add"?  After a usage error, "ctl" lacks the remaining arguments. */

@@ -1,17 +1,35 @@
 /*-------------------------------------------------------------------------
  *
  * outcome.c
- *      Tells the supervisor that has started this program how a command failed.
+ *      Tells the caller of this program how a command failed.
  *
- * The output and the exit code are patronictl's, and do not distinguish a refusal
- * from an unknown outcome.  supervisor/sql_commands.c reads what is written here.
+ * The output and the exit code do not distinguish a refusal from an unknown outcome.
+ * A supervisor therefore gets the outcome on a descriptor (supervisor/sql_commands.c).
  *-------------------------------------------------------------------------
  */
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "command/ctl_words.h"
 #include "ctl/ctl.h"
+
+/* Was this program called by the name of Patroni's? */
+bool
+ctl_is_patronictl(const Ctl *ctl)
+{
+	return strcmp(ctl->program, "patronictl") == 0;
+}
+
+/*
+ * The exit code after a member has refused a request, or has not confirmed it.  patronictl exits
+ * with 0 whatever a member answers, and scripts that call it by that name may rely on that.
+ */
+int
+ctl_refusal_code(const Ctl *ctl)
+{
+	return ctl_is_patronictl(ctl) ? CTL_EXIT_OK : CTL_EXIT_ERROR;
+}
 
 /*
  * Record the outcome, in place of an earlier one.  With a message, the command has failed whatever

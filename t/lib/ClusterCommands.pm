@@ -52,6 +52,17 @@ sub ctl_prints
 	return ($status, $out, $err);
 }
 
+# Likewise for a request that a member refuses, which exits with 1.
+sub ctl_is_refused
+{
+	my ($self, $name, $pattern, @words) = @_;
+	my ($status, $out, $err) = $self->patroni_ctl(@words);
+	my ($command) = grep { !ref && !/^-/ } @words;
+	local $Test::Builder::Level = $Test::Builder::Level + 1;
+
+	return Test::More::ok($status == 1 && scalar($out =~ $pattern), "$command: $name") || Test::More::diag("status $status\n$out\n$err");
+}
+
 # The DCS record of the last operation, such as a rolling restart or a restore; empty if there is none.
 sub operation { my ($self) = @_; return $self->key_json('rolling') // {}; }
 
