@@ -70,7 +70,9 @@ GRANT EXECUTE ON ALL FUNCTIONS IN SCHEMA patroni TO regress_patroni_operator;
 CREATE TABLE granted AS SELECT object, privileges FROM catalog WHERE privileges LIKE '%operator%';
 SELECT count(*) FROM granted;
 ALTER EXTENSION patroni_bgw UPDATE;
-SELECT count(*) FROM granted JOIN catalog USING (object, privileges);
+-- a function may have got another argument
+SELECT count(*) FROM granted AS g JOIN catalog AS c USING (privileges)
+ WHERE split_part(g.object, '(', 1) = split_part(c.object, '(', 1);
 SELECT count(*) FROM pg_class WHERE relnamespace = 'mine'::regnamespace;
 SELECT is_open FROM mine.lease;
 DROP OWNED BY regress_patroni_operator;

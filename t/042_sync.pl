@@ -264,8 +264,9 @@ isnt($status, 0, 'a switchover to an asynchronous member is refused');
 like($err, qr/not a synchronous standby/, 'with the reason');
 is($cluster->leader, $leader, 'and the leader is the same');
 my $offset = $async->log_size;
-my (undef, $answer) = $leader->try_sql("SELECT patroni.failover('$async->{name}')");
-like($answer, qr{bytes of WAL or more may be lost}, 'a failover to it: the answer warns') if $answer ne '';
+like($leader->error_of("SELECT patroni.failover('$async->{name}')"), qr/may lose data.*not a synchronous standby/s, 'so is a failover that does not accept the loss');
+my (undef, $answer) = $leader->try_sql("SELECT patroni.failover('$async->{name}', accept_data_loss => true)");
+like($answer, qr{may lack acknowledged commits}, 'a failover to it: the answer warns') if $answer ne '';
 $cluster->wait_for_leader(is => $async);    # a failover to it is the decision of the operator
 $async->soon_logs('and the log warns of what may be lost', qr/bytes of WAL may be lost/, $offset);
 wait_until_synchronous('on');

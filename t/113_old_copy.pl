@@ -69,7 +69,7 @@ copy_tree("$standby->{data_directory}.last", $standby->{data_directory});
 $offset = $standby->log_size;
 $standby->start;
 $standby->soon_logs("a copy of the primary's own directory waits", $is_copy, $offset);
-$standby->sql("SELECT patroni.failover('node2')");
+$standby->sql("SELECT patroni.failover('node2', accept_data_loss => true)");
 $standby->wait_for_sql('SELECT NOT pg_is_in_recovery()');
 is(ids_in_key(), 'node2=' . $standby->data_id, 'until it is named for a failover');
 

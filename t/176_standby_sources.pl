@@ -68,11 +68,12 @@ $ours->is_soon(sub { ($ours->key_json('members/ours1') // {})->{replication_stat
 $patroni->sql('INSERT INTO t VALUES (2)');
 $patroni->stop;
 $theirs->edit_config({ standby_cluster => { host => $node->{host}, port => $node->{port} } });
-my ($status, $out, $err) = $ours->patroni_ctl({ input => "n\n" }, 'promote-cluster');
+my ($status, $out, $err) = $ours->patroni_ctl({ input => "n\n" }, 'promote-cluster', '--accept-data-loss');
 my $received = $node->sql('SELECT pg_last_wal_receive_lsn()');
 like($err, qr/Cannot reach the source.*has WAL up to \Q$received\E on timeline 1.*Aborted/s, 'promote-cluster says that the source is down, and what is here');
 like($out, qr/although writes may be lost\? \[y\/N\]/, 'and asks');
-($status, $out, $err) = $ours->patroni_ctl('promote-cluster', '--force');
+like($ours->ctl('promote-cluster', '--force'), qr/^1 .*promotion may lose data.*--accept-data-loss/s, '--force does not accept that');
+($status, $out, $err) = $ours->patroni_ctl('promote-cluster', '--force', '--accept-data-loss');
 like("$status $err", qr/^0 .*WARNING: Cluster \S+ was promoted without contact with its source/s, 'a script can promote it, and is warned');
 $ours->wait_for_leader->sql('INSERT INTO t VALUES (3)');
 $patroni->start(program => 'patroni');

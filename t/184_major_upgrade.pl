@@ -194,7 +194,7 @@ $cluster->wait_for('the standby has a copy of the slot', sub {
 	$leader->sql($_, database => 'app') for 'CHECKPOINT', "SELECT FROM pg_logical_slot_get_changes('feed', NULL, NULL)";
 	return ($standbys[0]->rest('/patroni')->{json}{missing_slots} // 0) == 0;
 }, every_ms => 500);
-is($cluster->switch_to($standbys[0]), $standbys[0], 'another one takes over');
+is($cluster->switch_to($standbys[0], accept_data_loss => 1), $standbys[0], 'another one takes over');
 $cluster->wait_until_streaming;
 $after->wait_for_more;
 $after->stop;

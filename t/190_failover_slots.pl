@@ -97,7 +97,7 @@ my $missed = insert($first);
 
 like(($first->try_sql("SELECT patroni.switchover('$second->{name}', timeout => '6 s')"))[2],
 	qr/would lose replication slot "alone"/, 'a switchover that would lose it is refused');
-$first->try_sql("SELECT patroni.failover('$second->{name}')");
+$first->try_sql("SELECT patroni.failover('$second->{name}', accept_data_loss => true)");
 $cluster->wait_for_leader(is => $second);
 $cluster->wait_until_streaming;
 $second->sql($_) for 'ALTER SYSTEM RESET sync_replication_slots', 'SELECT pg_reload_conf()';

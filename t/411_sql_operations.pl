@@ -151,7 +151,7 @@ like($four->sql('SELECT patroni.promote_cluster()'), qr/successfully promoted/, 
 $other->wait_for_leader->sql('CREATE TABLE first_write ()');
 shows($two, "SELECT to_regclass('first_write')", 'first_write', 'the demoted cluster follows the promoted one');
 $four->stop;
-like(($two->try_sql('SELECT patroni.promote_cluster()', timeout => 300, connect_timeout => 60))[2], qr/WARNING:  01000: Cannot reach the source.*may be lost/s,
+like(($two->try_sql('SELECT patroni.promote_cluster(accept_data_loss => true)', timeout => 300, connect_timeout => 60))[2], qr/WARNING:  01000: Cannot reach the source.*may be lost/s,
 	'a promotion without the source warns of a loss');
 is($cluster->wait_for_leader->sql('SELECT pg_is_in_recovery()'), 'f', 'and takes place');
 

@@ -124,7 +124,7 @@ sub cached_blocks
 		database => 'app');
 }
 
-$leader->sql('SELECT count(*) FROM hot; TABLE unlogged', database => 'app');
+$leader->sql('SELECT count(*) FROM hot; DELETE FROM unlogged', database => 'app');
 
 # since PostgreSQL 16, a bulk insert can leave empty blocks at the end of a table, which no standby has
 my $n_blocks = $one->sql("SELECT pg_relation_size('hot') / 8192", database => 'app');

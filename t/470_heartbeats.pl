@@ -111,7 +111,7 @@ sub force_failover
 {
 	my ($candidate, $typed) = @_;
 	my ($status, $out, $err) = $cluster->patroni_ctl({ input => "$typed\n" },
-		'failover', '--primary-is-down', '--candidate', $candidate->{name});
+		'failover', '--primary-is-down', '--accept-data-loss', '--candidate', $candidate->{name});
 
 	return "$status: $out$err";
 }

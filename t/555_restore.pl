@@ -101,7 +101,7 @@ $three->start;
 $cluster->wait_for('the member declines the leader lock', sub { substr($three->log_text, $offset) =~ /Rule "outdated"/ });
 $cluster->delete_key('failover');
 $cluster->wait_for('it has published its timeline', sub { ($cluster->key_json('members/node3') // {})->{timeline} });
-like($three->ctl(qw(failover --force --candidate node3)), qr/data from before a restore|no good candidates/, 'the member that was down is refused as a candidate');
+like($three->ctl(qw(failover --force --accept-data-loss --candidate node3)), qr/data from before a restore|no good candidates/, 'the member that was down is refused as a candidate');
 is($cluster->key('leader'), undef, '... and is not promoted');
 rename "$cluster->{repository}.away", $cluster->{repository} or die;
 $_->start for $one, $two;

@@ -165,7 +165,7 @@ my $expected = $leader->sql($contents);
 for my $node ($cluster->standbys, $leader)
 {
 	$up->wait_until_healthy;
-	$cluster->switch_to($node);
+	$cluster->switch_to($node, accept_data_loss => 1);
 	like($cluster->run_on($node, { timeout => 300 }, "$ENV{NEXT_BINDIR}/pg_amcheck", qw(--heapallindexed -U postgres -h), $node->{sockets}, 'postgres'), qr/^0 *$/, "$node->{name} passes pg_amcheck");
 	is($node->sql($contents), $expected, 'has the same data');
 	is($cluster->lost_writes, 0, 'and every acknowledged commit');

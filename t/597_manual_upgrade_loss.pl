@@ -103,7 +103,7 @@ sub fail_over
 {
 	my (undef, $standby) = @_;
 
-	return follow($standby, 'patroni_ctl failover', add => "--force --candidate 10.0.0.$standby");
+	return follow($standby, 'patroni_ctl failover', add => "--force --accept-data-loss --candidate 10.0.0.$standby");
 }
 
 install_new_version($_) for 1 .. 3;

@@ -130,7 +130,7 @@ $one->sql('SELECT pg_promote()');
 archives_ok($one, $one, '... and archives after its promotion');
 pg_ctl($one, qw(stop -m immediate));
 
-like($three->ctl(qw(promote-cluster --force)), qr/^0 /, 'the standby cluster is promoted');
+like($three->ctl(qw(promote-cluster --force --accept-data-loss)), qr/^0 /, 'the standby cluster is promoted');
 archives_ok($_, $three, "$_->{name} archives its new timeline") for $three, $four;
 $standby->settle;
 stray_ok($four, sprintf('%08X', 1 + hex substr archive_segment($three), 0, 8), 'a library gets nothing of a stray timeline');

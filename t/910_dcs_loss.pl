@@ -53,7 +53,8 @@ $two->wait_for_log(qr/received the WAL of "node3"/);
 $two->wait_for_sql('SELECT count(*) = 1 FROM t');
 like($cluster->ctl('explain'), qr/the DCS has lost its data/, 'the lost disk may have had more commits');
 is($cluster->key('leader'), undef, 'so no member is elected');
-like($cluster->ctl(qw(failover --candidate node2 --force)), qr/Former member node1 has no data.*Successfully failed over/s,
+like($cluster->ctl(qw(failover --candidate node2 --force)), qr/^1 .*Former member node1 has no data/s, '--force does not give those commits up');
+like($cluster->ctl(qw(failover --candidate node2 --force --accept-data-loss)), qr/Former member node1 has no data.*Successfully failed over/s,
 	'until an operator names one, who is warned') or die "no failover\n";
 $cluster->wait_for_leader(is => $two);
 $cluster->settle;

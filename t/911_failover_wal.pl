@@ -75,7 +75,7 @@ sub fail_over
 	return $stale->sql("SELECT count(*) FROM t WHERE i = $row");
 }
 
-is(fail_over($slow, $lost, $behind, -1), 1, '... gets the commit from the other standby');
+is(fail_over($slow, $lost, $behind, -1, '--accept-data-loss'), 1, '... gets the commit from the other standby');
 is(fail_over($behind, $lost, $slow, -2, '--discard-wal'), 0, '... gives it up');
 is($lost->sql('SELECT count(*) FROM t WHERE i = -2'), 0, '... and the other standby is rewound');
 

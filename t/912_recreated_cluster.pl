@@ -128,7 +128,7 @@ PatroniCluster::remove_tree($one->{data_directory});
 remove_with('patroni_ctl');
 waits_for($two, $one, 'that removal does not concern the earlier cluster');
 $cluster->wait_for('it runs', sub { $cluster->key_json('members/node2')->{state} eq 'running' });
-like($two->ctl(qw(failover --candidate node2 --force)), qr/Successfully failed over/, 'the operator gives up the lost disk');
+like($two->ctl(qw(failover --candidate node2 --force --accept-data-loss)), qr/Successfully failed over/, 'the operator gives up the lost disk');
 is($cluster->wait_for_leader->sql(q{SELECT *, current_setting('work_mem') FROM t}), '42|7MB', 'the data and the configuration are back');
 
 $two->stop;

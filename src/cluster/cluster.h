@@ -214,6 +214,14 @@ typedef struct RemoteSource
 	char		slot[64];			/* "" = none */
 } RemoteSource;
 
+/* Does a request accept the loss of commits, slots and the rows of unlogged tables? */
+typedef enum LossConsent
+{
+	LOSS_UNSTATED, /* as by Patroni: see failover_accepts_loss() */
+	LOSS_ACCEPTED,
+	LOSS_REFUSED,
+} LossConsent;
+
 /* The "failover" key: a request for a switchover or failover. */
 typedef struct FailoverRequest
 {
@@ -229,6 +237,9 @@ typedef struct FailoverRequest
 											 * cleared key: {"refused": "..."}; "" = absent */
 	int64_t wait_ms;   /* ours: how long a switchover may wait for its candidate; 0 = absent */
 	bool discards_wal; /* ours: the candidate does not get the WAL of other standbys first */
+	LossConsent consent;			/* ours: the field "accept_data_loss" */
+	char loses[CLUSTER_REASON_MAX]; /* ours: the accepted loss that the leader has found */
+	bool would_empty_unlogged;		/* ours: that was the reason of "refused" */
 	uint64_t	version;
 } FailoverRequest;
 
@@ -414,6 +425,7 @@ extern bool member_is_peer(const Member *member);
 extern void member_tags_from_json(MemberTags *tags, const char *json);	/* NULL = defaults */
 
 extern void failover_from_text(FailoverRequest *request, const char *text);
+extern bool failover_accepts_loss(const FailoverRequest *request);
 extern char *failover_to_text(const FailoverRequest *request);	/* "{}" when !exists */
 extern void sync_from_text(SyncState *sync, const char *text);
 extern char *sync_to_text(const SyncState *sync);

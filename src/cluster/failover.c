@@ -52,6 +52,25 @@ read_schedule(FailoverRequest *request, const json_t *schedule)
 	}
 }
 
+static void
+read_loss(FailoverRequest *request, const json_t *object)
+{
+	const json_t *consent = json_object_get(object, "accept_data_loss");
+
+	if (json_is_boolean(consent))
+		request->consent = json_is_true(consent) ? LOSS_ACCEPTED : LOSS_REFUSED;
+	cluster_json_get_text(object, "loses", request->loses, sizeof(request->loses));
+	request->would_empty_unlogged = json_is_true(json_object_get(object, "would_empty_unlogged"));
+}
+
+/* Patroni cannot state the consent, so its failover counts as one, and its switchover does not. */
+bool
+failover_accepts_loss(const FailoverRequest *request)
+{
+	return request->consent == LOSS_UNSTATED ? request->leader[0] == '\0'
+											 : request->consent == LOSS_ACCEPTED;
+}
+
 /*
  * Read the value of the key; all but the version is replaced.  A request with
  * a bad schedule is a scheduled one that never comes due, not one for now.
@@ -83,6 +102,7 @@ failover_from_text(FailoverRequest *request, const char *text)
 			cluster_json_get_text(object, "site", request->site, sizeof(request->site));
 		read_schedule(request, json_object_get(object, "scheduled_at"));
 		request->discards_wal = json_is_true(json_object_get(object, "discard_wal"));
+		read_loss(request, object);
 		request->wait_ms = json_integer_value(json_object_get(object, "wait_ms"));
 		if (request->wait_ms < 0 || request->wait_ms > INT32_MAX || request->leader[0] == '\0')
 			request->wait_ms = 0;
@@ -101,6 +121,8 @@ failover_to_json(const FailoverRequest *request)
 
 	if (ok && request->refused[0] != '\0' && !request->exists)
 		ok = cluster_json_put(object, "refused", cluster_json_text(request->refused));
+	if (ok && request->would_empty_unlogged && !request->exists)
+		ok = cluster_json_put(object, "would_empty_unlogged", json_true());
 	if (ok && !request->exists)
 		return object;
 	strcpy(schedule, request->scheduled_at);
@@ -116,6 +138,12 @@ failover_to_json(const FailoverRequest *request)
 		ok = cluster_json_put(object, "scheduled_at", cluster_json_text(schedule));
 	if (ok && request->discards_wal)
 		ok = cluster_json_put(object, "discard_wal", json_true());
+	if (ok && request->consent != LOSS_UNSTATED &&
+		failover_accepts_loss(request) != (request->leader[0] == '\0'))
+		ok = cluster_json_put(object, "accept_data_loss",
+							  json_boolean(request->consent == LOSS_ACCEPTED));
+	if (ok && request->loses[0] != '\0')
+		ok = cluster_json_put(object, "loses", cluster_json_text(request->loses));
 	if (ok && request->wait_ms > 0)
 		ok = cluster_json_put(object, "wait_ms", json_integer(request->wait_ms));
 	return cluster_json_end(object, ok);

@@ -100,8 +100,9 @@ site_request_make(SiteRequest *request, const SitesView *sites, char why[CLUSTER
 					  lease->is_paused
 						  ? "is paused"
 						  : "has a member that only observes or has no multisite section");
-	if (request->accepts_loss ? !target->can_be_promoted || target->is_paused
-							  : !target->can_take_over)
+	if (request->is_failover && request->accepts_loss
+			? !target->can_be_promoted || target->is_paused
+			: !target->can_take_over)
 		return REFUSE("site \"%.40s\" cannot take over: %.180s", target->site, target->because);
 	return true;
 }

@@ -182,7 +182,7 @@ typedef struct SiteRequest
 	bool exists;
 	char id[SITE_ID_MAX];
 	bool is_failover;  /* else a planned switchover */
-	bool accepts_loss; /* a failover ignores the lag limit and the timeline */
+	bool accepts_loss; /* of WAL in a failover; of slots and unlogged rows in a switchover */
 	bool is_forced;	   /* the operator confirms that the other site is off, and accepts any loss */
 	bool is_choice;	   /* it was forced while the target held a contested lease */
 	char target[CLUSTER_SITE_MAX];

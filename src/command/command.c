@@ -60,17 +60,18 @@ static const CommandKind kinds[] = {
 	{ "demote_cluster",
 	  .ctl = "demote-cluster --force --host={host} --port={port} "
 			 "--restore-command={restore_command} --primary-slot-name={primary_slot_name} "
-			 "--skip-stream-check{skip_stream_check}" },
-	{ "promote_cluster", .ctl = "promote-cluster --force" },
+			 "--skip-stream-check{skip_stream_check} --accept-data-loss{accept_data_loss}" },
+	{ "promote_cluster", .ctl = "promote-cluster --force --accept-data-loss{accept_data_loss}" },
 	{ "site_switchover",
-	  .ctl = "site-switchover --force --target-site={target_site} --no-wait{on_primary}" },
+	  .ctl = "site-switchover --force --target-site={target_site} --no-wait{on_primary} "
+			 "--accept-data-loss{accept_data_loss}" },
 	{ "site_failover",
 	  .ctl = "site-failover --force --target-site={target_site} "
 			 "--accept-data-loss{accept_data_loss} --other-site-is-off{other_site_is_off}" },
 	{ "site_leave", .ctl = "site-leave --force --other-site-is-off{other_site_is_off}" },
 	{ "citus_switchover",
 	  .ctl = "switchover --force --quiet --group={group_id} --candidate={candidate} "
-			 "--scheduled={scheduled_at} -- {scope}" },
+			 "--scheduled={scheduled_at} --accept-data-loss{accept_data_loss} -- {scope}" },
 	{ "backups", .ops = NULL },
 	{ "backup_now", .ctl = "backup --full{is_full} now" },
 	{ "backup_verify", .ctl = "backup --directory={directory} verify" },
@@ -155,6 +156,7 @@ read_request(HaCommand *request, const json_t *arguments, Error *error)
 	request->from_leader = json_is_true(json_object_get(arguments, "from_leader"));
 	request->from_source = json_is_true(json_object_get(arguments, "from_source"));
 	request->is_delta = json_is_true(json_object_get(arguments, "delta"));
+	request->accepts_loss = json_is_true(json_object_get(arguments, "accept_data_loss"));
 	request->wait = json_is_true(json_object_get(arguments, "wait"));
 	if (timeout_ms > 0)
 		request->timeout_ms = timeout_ms < TIMEOUT_MAX_MS ? timeout_ms : TIMEOUT_MAX_MS;
@@ -192,9 +194,10 @@ command_arguments_to_json(const HaCommand *request)
 
 	if (request->is_scheduled)
 		timestamp_to_text(request->scheduled_at_ms, time);
-	return json_pack("{s:s, s:s, s:s, s:b, s:b, s:b, s:b, s:b, s:I}", "role", request->role,
+	return json_pack("{s:s, s:s, s:s, s:b, s:b, s:b, s:b, s:b, s:b, s:I}", "role", request->role,
 					 "postgres_version", request->postgres_version, "scheduled_at", time, "pending",
 					 request->only_pending, "force", request->force, "from_leader",
 					 request->from_leader, "from_source", request->from_source, "delta",
-					 request->is_delta, "timeout_ms", (json_int_t) request->timeout_ms);
+					 request->is_delta, "accept_data_loss", request->accepts_loss, "timeout_ms",
+					 (json_int_t) request->timeout_ms);
 }

@@ -37,6 +37,11 @@ typedef struct CommandNode
 	int64_t now_ms; /* the clock of Command.deadline_ms */
 	void *context;
 	void (*log)(void *context, int level, const char *message, const char *detail);
+	/*
+	 * Query that member's GET /patroni, unless that was done after since_ms.  False: the query is
+	 * in progress.  Otherwise a response has been added to "statuses", under the member's name.
+	 */
+	bool (*query)(void *context, const char *name, int64_t since_ms, json_t *statuses);
 	/* Add a row to patroni.event. */
 	void (*event)(void *context, const char *rule, const char *prefix, const char *text);
 } CommandNode;

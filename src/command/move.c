@@ -22,7 +22,10 @@
 #define UNFIT (HA_WHY(HA_UNFIT_TAGGED) | HA_WHY(HA_UNFIT_DOWN) | HA_WHY(HA_UNFIT_UNASKABLE))
 
 #define HINT_EXPLAIN "SELECT * FROM patroni.explain() shows which members can be promoted."
-#define HINT_EVENT	 "SELECT * FROM patroni.event shows what happened."
+#define HINT_ACCEPT \
+	"To accept the loss, pass accept_data_loss => true. If the function lacks that argument, " \
+	"update the extension, or use patroni_ctl with --accept-data-loss."
+#define HINT_EVENT "SELECT * FROM patroni.event shows what happened."
 
 typedef enum Problem
 {
@@ -157,6 +160,7 @@ move_read(Move *move, bool is_switchover, const json_t *body, Answer *answer)
 	const json_t *candidate = json_object_get(body, "candidate");
 	const char *candidate_key =
 		candidate != NULL && !json_is_null(candidate) ? "candidate" : "member";
+	const json_t *consent = json_object_get(body, "accept_data_loss");
 	FailoverRequest *request = &move->request;
 
 	memset(move, 0, sizeof(*move));
@@ -165,13 +169,16 @@ move_read(Move *move, bool is_switchover, const json_t *body, Answer *answer)
 	if (!read_text(body, "leader", request->leader, sizeof(request->leader)) ||
 		!read_text(body, candidate_key, request->candidate, sizeof(request->candidate)) ||
 		!read_text(body, "site", request->site, sizeof(request->site)) ||
-		!read_text(body, "scheduled_at", request->scheduled_at, sizeof(request->scheduled_at)))
+		!read_text(body, "scheduled_at", request->scheduled_at, sizeof(request->scheduled_at)) ||
+		(consent != NULL && !json_is_boolean(consent)))
 	{
 		answer_set(answer, ANSWER_INVALID, NULL, NULL, NULL);
 		answer->status = 400;
 		return false;
 	}
 	request->discards_wal = !is_switchover && json_is_true(json_object_get(body, "discard_wal"));
+	request->consent =
+		json_is_true(consent) || request->discards_wal ? LOSS_ACCEPTED : LOSS_REFUSED;
 	request->is_scheduled = request->scheduled_at[0] != '\0';
 	if (request->candidate[0] != '\0')
 		request->site[0] = '\0';
@@ -449,13 +456,18 @@ static void end_well(const Move *move, Answer *answer, int status, const char *f
 static void
 end_well(const Move *move, Answer *answer, int status, const char *format, ...)
 {
+	size_t length;
 	va_list args;
 
 	*answer = (Answer){ .outcome = ANSWER_OK, .status = status };
 	va_start(args, format);
 	vsnprintf(answer->text, sizeof(answer->text), format, args);
 	va_end(args);
-	snprintf(answer->message, sizeof(answer->message), "%s%s", answer->text, move->warning);
+	length = strlen(answer->text);
+	if (move->loss[0] != '\0')
+		snprintf(answer->text + length, sizeof(answer->text) - length,
+				 ". This loss was accepted: %s", move->loss);
+	snprintf(answer->message, sizeof(answer->message), "%s", answer->text);
 }
 
 /* Patroni's members say that they are a primary up to loop_wait later: nobody waits for that. */
@@ -500,7 +512,8 @@ move_look(const Move *move, const ClusterView *view, Answer *answer)
 	}
 	if (view->failover.exists)
 		return false;
-	answer_set(answer, ANSWER_WRONG_STATE, NULL, NULL, HINT_EXPLAIN);
+	answer_set(answer, ANSWER_WRONG_STATE, NULL, NULL,
+			   view->failover.would_empty_unlogged ? HINT_ACCEPT : HINT_EXPLAIN);
 	answer->status = 503;
 	snprintf(answer->text, sizeof(answer->text), "%s failed%s%s",
 			 move->is_switchover ? "Switchover" : "Failover", refused[0] != '\0' ? ": " : "",
@@ -509,6 +522,17 @@ move_look(const Move *move, const ClusterView *view, Answer *answer)
 	snprintf(answer->detail, sizeof(answer->detail), "The leader rejected the request: %s.",
 			 refused[0] != '\0' ? refused : "no reason given");
 	return true;
+}
+
+/* The request does not accept move->loss. */
+void
+move_refuse_loss(const Move *move, Answer *answer)
+{
+	answer_set(answer, ANSWER_WRONG_STATE, "the failover may lose data", move->loss, HINT_ACCEPT);
+	answer->status = 412;
+	snprintf(answer->text, sizeof(answer->text),
+			 "failover may lose data: %s To accept that, add \"accept_data_loss\": true",
+			 move->loss);
 }
 
 /* The key is there, and nobody waits for more. */

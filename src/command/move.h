@@ -15,6 +15,7 @@
 #include <jansson.h>
 
 #include "command/answer.h"
+#include "command/loss.h"
 #include "config/settings.h"
 #include "dcs/dcs.h"
 #include "ha/patience.h"
@@ -32,11 +33,13 @@ typedef struct Move
 	FailoverRequest request;		   /* with the version of the key it replaces */
 	char old_leader[CLUSTER_NAME_MAX]; /* "" = there was none */
 	uint64_t version;				   /* of the key as written; 0 = not yet */
-	char warning[HA_REASON_MAX];	   /* appended to the message of a success */
+	char loss[LOSS_TEXT_MAX];		   /* what was accepted, in sentences; "" = nothing */
 	HaPatience patience;			   /* after a refusal: is another check worthwhile? */
 
 	/* The progress of the command, in switchover.c. */
 	bool may_wait; /* it was requested as a switchover, not as a failover that names the leader */
+	bool has_leader_loss; /* "loss" includes what the leader has found */
+	int64_t queried_ms;	  /* when the members were first asked for their status; 0 = not yet */
 	bool has_lost_race;
 	bool is_written;
 } Move;
@@ -49,6 +52,7 @@ extern bool move_check(Move *move, const Settings *settings, const ClusterView *
 /* The key was written.  True: that is the end, *answer says which. */
 extern bool move_look(const Move *move, const ClusterView *view, Answer *answer);
 extern bool move_is_requested(const Move *move, const ClusterView *view);
+extern void move_refuse_loss(const Move *move, Answer *answer);
 extern void move_accept(const Move *move, Answer *answer);
 extern void move_fail(const Move *move, DcsOutcome outcome, Answer *answer);
 extern void move_time_out(const Move *move, int seconds, Answer *answer);

@@ -15,6 +15,8 @@
  *  (4) Each step, and each wait between two steps, ends within step_timeout_ms.
  *  (5) A member that does not start with the new settings ends the operation.  It then
  *      runs with the previous ones: see supervisor/operation/restart_fallback.c.
+ *  (6) If the leader refuses the switchover because it would empty unlogged tables, the
+ *      primary is restarted in place, which keeps them.
  *
  * The order follows from the PostgreSQL manual, "Hot Standby", "Administrator's Overview":
  * a standby needs at least the primary's values of the parameters in limits[].  A standby
@@ -437,9 +439,23 @@ make_move(const Plan *plan)
 
 	snprintf(move.request.leader, sizeof(move.request.leader), "%s", leader_of(plan));
 	move.request.wait_ms = ha_patience_share_ms(operation_step_timeout_ms(plan->record));
+	if (operation_accept_data_loss(plan->record))
+		move.request.consent = LOSS_ACCEPTED;
 	if (leader != NULL)
 		memcpy(move.request.site, leader->site, sizeof(move.request.site));
 	return move;
+}
+
+/* Invariant (6).  The step has changed nothing, so it leaves the record.  Returns false. */
+static bool
+give_up_switchover(Plan *plan)
+{
+	json_t *steps = operation_steps(plan->record);
+
+	operation_set_switchover_refusal(plan->record, plan->view->failover.refused);
+	plan->step = NULL;
+	json_array_remove(steps, json_array_size(steps) - 1);
+	return false;
 }
 
 static bool
@@ -456,6 +472,8 @@ do_switchover(Plan *plan)
 	}
 	if (is_unwritten(plan, failover_version(plan)) && view->has_leader)
 		put(plan, "failover", failover_to_text(&move.request), view->failover.version);
+	else if (view->has_leader && view->failover.would_empty_unlogged)
+		return give_up_switchover(plan);
 	else if (view->has_leader && !view->failover.exists)
 		return fail(plan, "the switchover failed: %s",
 					view->failover.refused[0] != '\0' ? view->failover.refused
@@ -667,6 +685,7 @@ can_switch_over(const Plan *plan, Move *move)
 	Answer answer;
 
 	return !plan->facts->settings->is_standby_cluster && last_step(plan, "switchover", NULL) == 0 &&
+		   operation_switchover_refusal(plan->record)[0] == '\0' &&
 		   !changes_limit(plan, leader_of(plan), -1) && find_standby(plan, can_lead_now) != NULL &&
 		   move_check(move, plan->facts->settings, plan->view, plan->facts->wall_ms, &answer);
 }
@@ -694,9 +713,17 @@ end_restart(Plan *plan)
 {
 	const char *pending =
 		is_pending(plan, leader_of(plan)) ? leader_of(plan) : find_standby(plan, is_pending);
+	const char *refusal = operation_switchover_refusal(plan->record);
+	char message[HA_TEXT_MAX];
 
+	snprintf(
+		message, sizeof(message),
+		"the members are restarted and have caught up; there was no switchover, because %.300s",
+		refusal);
 	if (pending != NULL)
 		(void) fail(plan, "\"%s\" still has a pending restart", pending);
+	else if (refusal[0] != '\0')
+		rolling_end(plan->record, "done", message, plan->facts->wall_ms);
 	else
 		rolling_end(plan->record, "done",
 					json_array_size(operation_steps(plan->record)) > 0

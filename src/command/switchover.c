@@ -10,7 +10,8 @@
  *
  * A switchover whose obstacle may end automatically (ha/patience.h) is checked
  * again until it does.  The rest of the timeout goes into the request, for the
- * obstacles that only the leader sees.
+ * obstacles that only the leader sees.  A failover first queries the members, to
+ * learn what it may lose (loss.h).
  *-------------------------------------------------------------------------
  */
 #include <stdio.h>
@@ -19,6 +20,7 @@
 
 #include "command/command.h"
 #include "command/move.h"
+#include "command/ready.h"
 
 static void
 read_arguments(Move *move, const HaCommand *arguments)
@@ -29,6 +31,7 @@ read_arguments(Move *move, const HaCommand *arguments)
 	move->is_switchover = arguments->kind == HA_COMMAND_SWITCHOVER;
 	memcpy(request->leader, arguments->leader, sizeof(request->leader));
 	memcpy(request->candidate, arguments->candidate, sizeof(request->candidate));
+	request->consent = arguments->accepts_loss ? LOSS_ACCEPTED : LOSS_REFUSED;
 	request->is_scheduled = arguments->is_scheduled;
 	if (arguments->is_scheduled)
 		timestamp_to_text(arguments->scheduled_at_ms, request->scheduled_at);
@@ -47,27 +50,47 @@ read_site(FailoverRequest *request, const json_t *arguments, Answer *answer)
 	return false;
 }
 
-/* A failover to a member that the sync key does not name may lose commits. */
-static void
-warn_of_loss(Move *move, const CommandNode *node)
+/* Set move->loss to what a failover may lose.  False: some members have yet to respond. */
+static bool
+find_loss(Move *move, const CommandNode *node)
 {
 	const ClusterView *view = node->view;
-	const char *name = move->request.candidate;
-	const Member *member = cluster_find_member(view, name);
-	Lsn position = member != NULL ? member->xlog_location : 0;
-	Lsn newest = node->primary_lsn > view->status.optime ? node->primary_lsn : view->status.optime;
-	char message[HA_TEXT_MAX];
+	json_auto_t *statuses = json_pack("{}");
+	const LossFacts facts = {
+		.view = view,
+		.candidate = move->request.candidate,
+		.is_synchronous = node->settings->synchronous_mode != SYNC_MODE_OFF,
+		.is_standby_cluster = node->settings->is_standby_cluster,
+		.statuses = statuses,
+	};
+	bool is_complete = true;
 
-	if (move->is_switchover || node->settings->synchronous_mode == SYNC_MODE_OFF ||
-		!view->sync.exists ||
-		(sync_names_member(&view->sync, name) && !sync_member_is_replaced(view, name)))
+	if (move->queried_ms == 0)
+		move->queried_ms = node->now_ms;
+	/* first the leader, whose response can make those of the others unnecessary */
+	if (view->has_leader)
+		(void) node->query(node->context, view->leader, move->queried_ms, statuses);
+	for (int i = 0; i < view->n_members; i++)
+		if (loss_needs_status(&facts, view->members[i].name))
+			is_complete &=
+				node->query(node->context, view->members[i].name, move->queried_ms, statuses);
+	if (is_complete)
+		(void) loss_of_failover(&facts, move->loss);
+	return is_complete;
+}
+
+/* The leader writes the loss that it has found into a request that accepts it. */
+static void
+add_leader_loss(Move *move, const ClusterView *view)
+{
+	size_t length = strlen(move->loss);
+
+	if (view == NULL || view->revision < move->version || view->failover.loses[0] == '\0' ||
+		move->has_leader_loss)
 		return;
-	snprintf(move->warning, sizeof(move->warning),
-			 "; it is not a synchronous standby: %lld bytes of WAL or more may be lost, including "
-			 "acknowledged commits",
-			 (long long) (newest > position ? newest - position : 0));
-	snprintf(message, sizeof(message), "failover to \"%.100s\"%s", name, move->warning);
-	node->log(node->context, 2, message, NULL);
+	move->has_leader_loss = true;
+	snprintf(move->loss + length, sizeof(move->loss) - length, "%s%s.", length > 0 ? " " : "",
+			 view->failover.loses);
 }
 
 static void
@@ -124,13 +147,22 @@ write_request(Command *command, const CommandNode *node, Answer *answer)
 		move->version = node->view->failover.version;
 		return COMMAND_WAIT;
 	}
+	if (!move->may_wait && !move->is_flush && !find_loss(move, node))
+	{
+		command->poll_ms = node->now_ms + READY_POLL_MS;
+		return COMMAND_WAIT;
+	}
+	if (move->loss[0] != '\0' && !failover_accepts_loss(&move->request))
+	{
+		move_refuse_loss(move, answer);
+		return COMMAND_END;
+	}
 	if (move->may_wait)
 		move->request.wait_ms = ha_patience_share_ms(command->deadline_ms - node->now_ms);
+	if (move->loss[0] != '\0')
+		node->log(node->context, 2, "the failover request accepts a loss", move->loss);
 	if (!move->is_flush)
-	{
-		warn_of_loss(move, node);
 		log_request(move, node, command->request.reason);
-	}
 	free(command->value);
 	command->value = failover_to_text(&move->request);
 	command->write = (DcsRequest){
@@ -179,12 +211,13 @@ write_again(Command *command, const CommandNode *node, Answer *answer)
 static CommandStep
 poll_view(Command *command, const CommandNode *node, Answer *answer)
 {
-	const Move *move = command->state;
+	Move *move = command->state;
 
 	if (move->has_lost_race)
 		return node->view != NULL ? write_again(command, node, answer) : COMMAND_WAIT;
 	if (!move->is_written)
 		return write_request(command, node, answer);
+	add_leader_loss(move, node->view);
 	if (move_look(move, node->view, answer))
 		return COMMAND_END;
 	/* a session on the leader cannot wait for the end, because its server stops */

@@ -5,9 +5,9 @@
  *
  * Writes are lost when one site is promoted without the last WAL of the other.
  * So a demotion is refused unless the other site receives this one's WAL, and a
- * promotion that cannot rule out a loss says so, before and after.  It is not
- * refused, also not with --force, because a lost source is what a standby
- * cluster is for.  Clusters of Patroni get none of these checks.
+ * promotion that cannot rule out a loss says so, before and after.  Each loss
+ * that is foreseen needs --accept-data-loss.  Clusters of Patroni get none of
+ * these checks.
  *
  *-------------------------------------------------------------------------
  */
@@ -20,6 +20,7 @@
 #include "ctl/cluster_health.h"
 #include "ctl/site/other_site.h"
 #include "ctl/store_update.h"
+#include "ctl/unlogged_rows.h"
 #include "ctl/witness.h"
 
 #define POLL_S		  1
@@ -336,21 +337,69 @@ has_changed_role(Ctl *ctl, bool is_demotion)
 	return has_changed;
 }
 
-static void
+/* Returns whether there is any. */
+static bool
 warn_of_slots(const CtlGroup *group)
 {
+	bool has_any = false;
+
 	for (int i = 0; i < group->view.status.n_slots; i++)
 	{
 		const ClusterSlot *slot = &group->view.status.slots[i];
 		const json_t *declared =
 			json_object_get(json_object_get(group->config, "slots"), slot->name);
 
-		if (!slot->is_lost &&
-			(slot->kind == CLUSTER_SLOT_KEPT || strcmp(text_of(declared, "type"), "logical") == 0))
-			ctl_warn("logical replication slot \"%s\" will be dropped, and its consumer must be "
-					 "set up again",
-					 slot->name);
+		if (slot->is_lost ||
+			(slot->kind != CLUSTER_SLOT_KEPT && strcmp(text_of(declared, "type"), "logical") != 0))
+			continue;
+		warn("logical replication slot \"%s\" will be dropped, and its consumer must be set up "
+			 "again",
+			 slot->name);
+		has_any = true;
 	}
+	return has_any;
+}
+
+/* Returns whether rows are known to be lost.  This host may not be allowed to log in. */
+static bool
+warn_of_unlogged_rows(const Ctl *ctl, const CtlGroup *group)
+{
+	char table[HA_TEXT_MAX];
+	bool is_accepted = false;
+	Error error;
+
+	if (value_to_bool(json_object_get(group->config, "accept_unlogged_loss"), &is_accepted) &&
+		is_accepted)
+		return false;
+	if (!unlogged_rows_find(ctl, group->leader_member, table, sizeof(table), &error))
+		warn("Could not look for unlogged tables, which will be emptied: %s", error.message);
+	else if (table[0] != '\0')
+		warn("All unlogged tables will be emptied, among them %s.", table);
+	return table[0] != '\0';
+}
+
+/* False: the change may lose data, that is not accepted, and the refusal has been printed. */
+static bool
+check_loss(const Ctl *ctl, const CtlGroup *group, bool is_demotion, const RoleChange *change)
+{
+	bool may_lose = change->site.n_answered < change->site.n_hosts;
+	Error error;
+
+	if (is_demotion)
+	{
+		may_lose = change->site.has_primary;
+		may_lose |= warn_of_slots(group);
+		may_lose |= warn_of_unlogged_rows(ctl, group);
+	}
+	/* the promotion is a failover, and a script that calls patronictl does not know the option */
+	if (!may_lose || ctl->flags[OPTION_ACCEPT_DATA_LOSS] ||
+		(!is_demotion && ctl_is_patronictl(ctl)))
+		return true;
+	error_clear(&error);
+	error_set(&error, "the %s",
+			  is_demotion ? "demotion would lose data" : "promotion may lose data");
+	error_hint(&error, "To accept the loss, add --accept-data-loss.");
+	return ctl_report(&error);
 }
 
 /* Is the change possible, and does the operator want it?  If not, the reason has been printed. */
@@ -379,9 +428,9 @@ may_change(Ctl *ctl, const CtlCluster *cluster, const json_t *body, bool is_demo
 	change->section = json_object_get(is_demotion ? body : group->config, "standby_cluster");
 	if (is_ours && is_valid(body) && !check_other_site(ctl, cluster, is_demotion, change))
 		return false;
+	if (change->is_checked && !check_loss(ctl, group, is_demotion, change))
+		return false;
 	members_print(ctl, cluster, "pretty", false);
-	if (is_demotion)
-		warn_of_slots(group);
 	return ctl->flags[OPTION_FORCE] ||
 		   ctl_confirm("Are you sure you want to %s %s cluster%s?",
 					   is_demotion ? "demote" : "promote", cluster->name,

@@ -14,9 +14,10 @@
 #include "base/clock.h"
 #include "cluster/text.h"
 #include "cluster/voters.h"
+#include "command/loss.h"
+#include "command/ready.h"
 #include "ctl/lost_primary.h"
 #include "ctl/member_login.h"
-#include "ctl/slot_loss.h"
 #include "ctl/store_update.h"
 #include "ha/patience.h"
 
@@ -149,69 +150,100 @@ choose_candidate(Change *change)
 	return true;
 }
 
-/* Without a leader no WAL is written, so the published positions can be compared. */
-static void
-warn_of_more_wal(const Change *change)
+static bool
+is_synchronous(const CtlGroup *group)
 {
-	const ClusterView *view = &change->group->view;
-	const Member *candidate = cluster_find_member(view, change->candidate);
+	const json_t *mode = json_object_get(group->config, "synchronous_mode");
+	bool is_on = false;
 
-	if (view->has_leader || candidate == NULL || change->ctl->flags[OPTION_QUIET])
-		return;
-	for (int i = 0; i < change->group->n_members; i++)
-	{
-		const Member *other = &change->group->members[i].known;
-
-		if ((other->timeline > candidate->timeline && candidate->timeline != 0) ||
-			(other->timeline == candidate->timeline &&
-			 other->xlog_location > candidate->xlog_location))
-			printf("Member %s has reported WAL that %s lacks. %s\n", other->name, candidate->name,
-				   change->ctl->flags[OPTION_DISCARD_WAL]
-					   ? "Any commits in it will be lost."
-					   : "Any commits in it are lost unless it can be streamed first.");
-	}
+	if (mode != NULL && !value_to_bool(mode, &is_on))
+		is_on = strcmp(text_of(group->config, "synchronous_mode"), "quorum") == 0;
+	return is_on;
 }
 
-/* After a loss of the DCS, only the members' own records show who is missing (ha/dcs_loss.c). */
-static void
-warn_of_former_members(const Change *change)
+/* A cluster of only Patroni members gets patronictl's behavior, and patronictl's request. */
+static bool
+has_member_of_ours(const CtlGroup *group)
 {
-	const ClusterView *view = &change->group->view;
-	json_auto_t *named = json_pack("{}");
+	for (int i = 0; i < group->n_members; i++)
+		if (group->members[i].known.node_id[0] != '\0')
+			return true;
+	return false;
+}
 
-	if (view->has_leader || change->ctl->flags[OPTION_QUIET])
+/* A script that calls patronictl does not know the option, so its failover is the acceptance. */
+static bool
+accepts_loss(const Change *change)
+{
+	const Ctl *ctl = change->ctl;
+
+	return ctl->flags[OPTION_ACCEPT_DATA_LOSS] || ctl->flags[OPTION_DISCARD_WAL] ||
+		   (ctl_is_patronictl(ctl) && strcmp(ctl->command->name, "failover") == 0);
+}
+
+static void
+query_member(const Change *change, const CtlMember *member, json_t *statuses)
+{
+	RestAnswer answer;
+	json_t *status;
+	Error error;
+
+	if (!client_call(change->ctl, member, "GET", "patroni", NULL, READY_RESPONSE_MS, &answer,
+					 &error))
 		return;
-	for (int i = 0; i < view->n_members; i++)
-	{
-		const char *record = view->members[i].former_members_json;
-		json_auto_t *names = record != NULL ? json_loads(record, 0, NULL) : NULL;
+	status = json_loads(answer.text, 0, NULL);
+	if (strcmp(text_of(json_object_get(status, "patroni"), "name"), member->known.name) == 0)
+		json_object_set(statuses, member->known.name, status);
+	json_decref(status);
+	client_answer_free(&answer);
+}
 
-		for (size_t k = 0; k < json_array_size(names); k++)
-		{
-			const char *name = json_string_value(json_array_get(names, k));
-			const Member *member = name != NULL ? cluster_find_member(view, name) : NULL;
+/*
+ * Name what a failover may lose, and refuse it unless that is accepted.  The member that gets the
+ * request checks the same, but it may be unreachable or run another program.
+ */
+static bool
+check_loss(const Change *change)
+{
+	const CtlGroup *group = change->group;
+	json_auto_t *statuses = json_pack("{}");
+	const LossFacts facts = {
+		.view = &group->view,
+		.candidate = change->candidate,
+		.is_synchronous = is_synchronous(group),
+		.is_standby_cluster = group_is_standby_cluster(group),
+		.statuses = statuses,
+	};
+	bool is_ours = has_member_of_ours(group);
+	char loss[LOSS_TEXT_MAX];
+	Error error;
 
-			if (name == NULL || json_object_get(named, name) != NULL ||
-				(member != NULL && member->role != ROLE_UNINITIALIZED))
-				continue;
-			json_object_set_new(named, name, json_true());
-			printf("Former member %s %s. Any commits that only it had will be lost.\n", name,
-				   member == NULL ? "is down" : "has no data");
-		}
-	}
+	if (strcmp(change->action, "failover") != 0 || (!is_ours && group->view.has_leader))
+		return true;
+	if (group->leader_member != NULL)
+		query_member(change, group->leader_member, statuses);
+	for (int i = 0; i < group->n_members; i++)
+		if (&group->members[i] != group->leader_member &&
+			loss_needs_status(&facts, group->members[i].known.name))
+			query_member(change, &group->members[i], statuses);
+	if (!loss_of_failover(&facts, loss))
+		return true;
+	if (accepts_loss(change) || !is_ours)
+		return printf("The failover may lose data. %s\n", loss) > 0;
+	error_clear(&error);
+	error_set(&error, "the failover may lose data");
+	error_detail(&error, "%s", loss);
+	error_hint(&error, "Start the member that has the data, or choose another candidate. To accept "
+					   "the loss, add --accept-data-loss.");
+	return ctl_report(&error);
 }
 
 /* In synchronous mode others may lack what was acknowledged. */
 static bool
 confirm_asynchronous(const Change *change)
 {
-	const json_t *mode = json_object_get(change->group->config, "synchronous_mode");
-	const char *text = json_string_value(mode);
-	bool is_on = false;
-
-	if (mode != NULL && !value_to_bool(mode, &is_on))
-		is_on = text != NULL && strcmp(text, "quorum") == 0;
-	if (!is_on || strcmp(change->action, "failover") != 0 || change->ctl->flags[OPTION_FORCE] ||
+	if (!is_synchronous(change->group) || strcmp(change->action, "failover") != 0 ||
+		change->ctl->flags[OPTION_FORCE] ||
 		sync_names_standby(&change->group->view.sync, change->candidate))
 		return true;
 	if (ctl_confirm("Are you sure you want to failover to the asynchronous node %s?",
@@ -263,11 +295,15 @@ request_body(const Change *change)
 {
 	const char *candidate = change->candidate[0] != '\0' ? change->candidate : NULL;
 	const char *at = change->scheduled_at[0] != '\0' ? change->scheduled_at : NULL;
+	json_t *consent = accepts_loss(change) ? json_true() : NULL;
 
 	if (strcmp(change->action, "failover") == 0)
-		return json_pack("{s:s?,s:o*}", "candidate", candidate, "discard_wal",
-						 change->ctl->flags[OPTION_DISCARD_WAL] ? json_true() : NULL);
-	return json_pack("{s:s?,s:s?,s:s?,s:s*}", "leader", change->leader, "candidate", candidate, "scheduled_at", at, "site", change->ctl->values[OPTION_SITE]);
+		return json_pack("{s:s?,s:o*,s:o*}", "candidate", candidate, "discard_wal",
+						 change->ctl->flags[OPTION_DISCARD_WAL] ? json_true() : NULL,
+						 "accept_data_loss", consent);
+	return json_pack("{s:s?,s:s?,s:s?,s:s*,s:o*}", "leader", change->leader, "candidate", candidate,
+					 "scheduled_at", at, "site", change->ctl->values[OPTION_SITE],
+					 "accept_data_loss", consent);
 }
 
 /*
@@ -285,6 +321,8 @@ write_to_store(const Change *change)
 	memset(&request, 0, sizeof(request));
 	request.exists = true;
 	request.discards_wal = change->ctl->flags[OPTION_DISCARD_WAL];
+	if (has_member_of_ours(change->group))
+		request.consent = accepts_loss(change) ? LOSS_ACCEPTED : LOSS_REFUSED;
 	if (strcmp(change->action, "switchover") == 0 && change->leader != NULL)
 		snprintf(request.leader, sizeof(request.leader), "%s", change->leader);
 	snprintf(request.candidate, sizeof(request.candidate), "%s", change->candidate);
@@ -527,7 +565,6 @@ change_leader(Ctl *ctl, const char *action)
 {
 	Change change = { .ctl = ctl, .action = action };
 	int status = CTL_EXIT_ERROR;
-	bool is_chosen = false;
 
 	change.cluster = cluster_load(ctl, ctl->scope);
 	if (change.cluster == NULL)
@@ -541,16 +578,9 @@ change_leader(Ctl *ctl, const char *action)
 	{
 		change.group = &change.cluster->groups[0];
 		warn_of_missing_majority(&change);
-		if (choose_leader(&change) && check_site(&change) && choose_candidate(&change))
-		{
-			warn_of_more_wal(&change);
-			warn_of_former_members(&change);
-			if (strcmp(action, "failover") == 0)
-				slot_loss_warn_of_failover(ctl, change.group, change.candidate);
-			is_chosen = confirm_asynchronous(&change) && choose_time(&change) &&
-						replication_role_may_log_in(&change);
-		}
-		if (is_chosen)
+		if (choose_leader(&change) && check_site(&change) && choose_candidate(&change) &&
+			check_loss(&change) && confirm_asynchronous(&change) && choose_time(&change) &&
+			replication_role_may_log_in(&change))
 		{
 			if (ctl->flags[OPTION_PRIMARY_IS_DOWN])
 				status = replace_lost_primary(&change);

@@ -44,6 +44,10 @@ static const char *const layouts[] = { "3.0", "4.0", "4.1", NULL };
 	{ \
 		OPTION_FORCE, "--force", NULL, "Do not ask for confirmation at any point", NULL, false \
 	}
+#define ACCEPT_LOSS(text) \
+	{ \
+		OPTION_ACCEPT_DATA_LOSS, "--accept-data-loss", NULL, text, NULL, false \
+	}
 #define OVERRIDE \
 	{ \
 		OPTION_OVERRIDE, "--override", NULL, "Run although an operation in progress forbids it", \
@@ -196,6 +200,7 @@ static const CtlOption switchover_options[] = {
 	{ OPTION_SCHEDULED, "--scheduled", "TEXT",
 	  "Timestamp of a scheduled switchover in unambiguous format (e.g. ISO 8601)", NULL, false },
 	{ OPTION_QUIET, "-q, --quiet", NULL, "Print only the result, and exit with 1 unless the leader confirms it", NULL, false },
+	ACCEPT_LOSS("Switch over although unlogged tables are emptied or a replication slot is lost"),
 	FORCE,
 	HELP,
 	END,
@@ -209,6 +214,7 @@ static const CtlOption failover_options[] = {
 	  "With heartbeat_timeout: do not wait for the lost members. Causes split-brain if the primary "
 	  "still runs.",
 	  NULL, false },
+	ACCEPT_LOSS("Fail over although commits, a replication slot or unlogged rows may be lost"),
 	FORCE, HELP,	  END,
 };
 static const CtlOption rotate_options[] = {
@@ -257,6 +263,8 @@ static const CtlOption restart_options[] = {
 	{ OPTION_ROLLING, "--rolling", NULL,
 	  "Restart the members one at a time, with at most one switchover", NULL, false },
 	{ OPTION_CANCEL, "--cancel", NULL, "With --rolling: cancel the one in progress", NULL, false },
+	ACCEPT_LOSS("With --rolling: switch over although unlogged tables are emptied or a replication "
+				"slot is lost"),
 	FORCE,
 	HELP,
 	END,
@@ -278,6 +286,7 @@ static const CtlOption reinit_options[] = {
 	  "Restore a backup into the existing data directory, and fetch only the files that differ",
 	  NULL, false },
 	{ OPTION_WAIT, "--wait", NULL, "Wait until reinitialization completes", NULL, false },
+	ACCEPT_LOSS("Clone although a replication slot exists only on that member"),
 	OVERRIDE,
 	HELP,
 	END,
@@ -410,6 +419,13 @@ static const CtlOption demote_options[] = {
 	  "Name of the slot on the remote node to use for replication", NULL, false },
 	{ OPTION_SKIP_STREAM_CHECK, "--skip-stream-check", NULL,
 	  "Demote even if the other site does not stream from this cluster", NULL, false },
+	ACCEPT_LOSS("Demote although commits, logical slots or the rows of unlogged tables are lost"),
+	HELP,
+	END,
+};
+static const CtlOption promote_options[] = {
+	FORCE,
+	ACCEPT_LOSS("Promote although the source is unreachable, and may have more commits"),
 	HELP,
 	END,
 };
@@ -592,6 +608,7 @@ static const CtlOption site_switchover_options[] = {
 	  "The new primary site (default: the standby site)", NULL, false },
 	{ OPTION_NO_WAIT, "--no-wait", NULL, "Return as soon as the switchover is requested", NULL,
 	  false },
+	ACCEPT_LOSS("Switch over although replication slots or the rows of unlogged tables are lost"),
 	{ OPTION_TIMEOUT, "--timeout", "INTEGER", "Seconds to wait (default: 120 plus multisite.ttl)",
 	  NULL, false },
 	FORCE,
@@ -989,7 +1006,8 @@ const CtlCommand ctl_commands[] = {
 	{ .name = "failover",
 	  .help = "Promote a standby, which can lose commits.\n"
 			  "It works without a leader. The candidate first gets the WAL of the running "
-			  "standbys; any other WAL that it lacks is lost.\n"
+			  "standbys. If it may lack commits or a replication slot, the failover needs "
+			  "--accept-data-loss.\n"
 			  "See docs/operations.md#manual-failover.",
 	  .arguments = CLUSTER, .most = 1, .has_scope = true,
 	  .options = failover_options, .run = command_failover,
@@ -1041,7 +1059,7 @@ const CtlCommand ctl_commands[] = {
 	  .help = "Promote cluster, make it run standalone.\n"
 			  "See docs/reference/standby-cluster.md.",
 	  .arguments = CLUSTER, .most = 1, .has_scope = true,
-	  .options = force_options, .run = command_promote_cluster,
+	  .options = promote_options, .run = command_promote_cluster,
 	  .examples = "patroni_ctl promote-cluster" },
 	{ .name = "proxy",
 	  .help = "Show, add or remove a PgBouncer or HAProxy.\n"
@@ -1178,7 +1196,8 @@ const CtlCommand ctl_commands[] = {
 	  .examples = "patroni_ctl site-rebuild" },
 	{ .name = "site-switchover",
 	  .help = "Exchange the roles of two sites.\n"
-			  "No commit is lost, but logical slots are, and unlogged tables are emptied.\n"
+			  "No commit is lost. It is refused if it would lose a replication slot or the rows of "
+			  "an unlogged table.\n"
 			  "See docs/multisite.md#site-switchover.",
 	  .arguments = CLUSTER, .most = 1, .has_scope = true,
 	  .options = site_switchover_options, .run = command_site_switchover,
@@ -1210,7 +1229,8 @@ const CtlCommand ctl_commands[] = {
 	  .examples = "patroni_ctl store" },
 	{ .name = "switchover",
 	  .help = "Switch over to a standby.\n"
-			  "No commit is lost, but unlogged tables are emptied.\n"
+			  "No commit is lost. It is refused if it would lose a replication slot or the rows of "
+			  "an unlogged table.\n"
 			  "See docs/operations.md#switchover.",
 	  .arguments = CLUSTER, .most = 1, .has_scope = true,
 	  .options = switchover_options, .run = command_switchover,

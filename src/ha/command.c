@@ -173,6 +173,8 @@ write_request(HaNode *node, HaWaiting *waiting, const MemberRequest *old)
 	arguments = json_pack("{s:s, s:b, s:b, s:b}", "role", command->role,
 						  "pending", command->only_pending, "force", command->force,
 						  "from_leader", command->from_leader);
+	if (command->accepts_loss)
+		json_object_set_new(arguments, "accept_data_loss", json_true());
 	json_object_set_new(arguments, "answer_at_start", json_boolean(!command->wait));
 	request_keep_answers(arguments, old);
 	request.arguments_json = arguments ? json_dumps(arguments, JSON_COMPACT) : NULL;
@@ -184,6 +186,33 @@ write_request(HaNode *node, HaWaiting *waiting, const MemberRequest *old)
 	ha_set_text(node, action, request_to_text(&request));
 	free(request.arguments_json);
 	waiting->is_submitted = true;
+}
+
+/* Does a usable slot exist only on this standby?  If so, problem->text names it. */
+static bool
+has_own_slot(const HaNode *node, HaProblem *problem)
+{
+	HaSlotReport *rows = NULL;
+	int n_rows = 0;
+	int count = 0;
+	int first = 0;
+
+	for (int capacity = 64, is_full = true; is_full; capacity *= 8)
+	{
+		free(rows);
+		rows = calloc((size_t) capacity, sizeof(HaSlotReport));
+		n_rows = rows != NULL ? ha_slot_report(node, rows, capacity) : 0;
+		is_full = n_rows == capacity;
+	}
+	for (int i = 0; i < n_rows; i++)
+		if (strcmp(rows[i].kind, "local") == 0 && count++ == 0)
+			first = i;
+	if (count > 0)
+		snprintf(problem->text, sizeof(problem->text),
+				 "it would lose replication slot \"%.64s\"%s, which only this member has" HA_ACCEPT_HINT,
+				 rows[first].name, count > 1 ? " and others" : "");
+	free(rows);
+	return count > 0;
 }
 
 /* False: this member cannot do it now, *problem says why. */
@@ -207,6 +236,8 @@ reinitialize_here(HaNode *node, const HaCommand *command, HaProblem *problem)
 		ha_name_copy(problem->text, sizeof(problem->text), text);
 		return false;
 	}
+	if (!command->accepts_loss && has_own_slot(node, problem))
+		return false;
 	/* who told the supervisor to stop waits for its end */
 	if ((!command->force || node->goal == HA_GOAL_SHUTDOWN) && !ha_is_free(node, problem))
 		return false;
@@ -456,6 +487,7 @@ read_arguments(const char *text, HaCommand *command)
 	command->wait = !json_is_true(json_object_get(arguments, "answer_at_start"));
 	command->force = json_is_true(json_object_get(arguments, "force"));
 	command->from_leader = json_is_true(json_object_get(arguments, "from_leader"));
+	command->accepts_loss = json_is_true(json_object_get(arguments, "accept_data_loss"));
 	ha_name_copy(command->role, sizeof(command->role), role ? role : "");
 	json_decref(arguments);
 }

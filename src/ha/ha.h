@@ -30,6 +30,10 @@
 
 #define HA_REASON_MAX		256
 #define HA_TEXT_MAX			512
+#define HA_LOSS_MAX 176
+
+/* Follows the reason of a refusal that accept_data_loss would have prevented. */
+#define HA_ACCEPT_HINT "; --accept-data-loss accepts that"
 #define HA_HANG_MAX			CLUSTER_HANG_MAX
 #define HA_MISSING_SLOT_MAX 168
 #define HA_ACTIONS_MAX		512
@@ -86,6 +90,7 @@ typedef struct HaSettings
 	int64_t		primary_start_timeout_ms;
 	int64_t		primary_stop_timeout_ms;
 	int64_t		switchover_warmup_timeout_ms;	/* 0 = no warm-up */
+	bool accept_unlogged_loss;
 	int			max_timelines_history;	/* 0 = all */
 	SyncPlanMode sync_mode;
 	bool		sync_is_strict;
@@ -241,6 +246,9 @@ typedef struct HaPostgres
 	Lsn			checkpoint_lsn;
 	Lsn			checkpoint_redo;
 	uint64_t	warmed_version;		/* of the key "failover" whose warm-up is over; 0 = none */
+	bool checks_unlogged;			 /* the observer follows ha_unlogged_check_wanted() */
+	uint64_t unlogged_version;		 /* for which it has done so; 0 = none */
+	char unlogged_loss[HA_LOSS_MAX]; /* the result, in words that follow "it"; "" = no loss */
 	uint32_t	checkpoint_timeline;
 	Lsn			minimum_recovery_lsn;
 	uint32_t	minimum_recovery_timeline;
@@ -457,6 +465,7 @@ typedef struct HaCommand
 	bool		from_leader;
 	bool from_source;				/* clone the source of a paused standby cluster */
 	bool is_delta;					/* restore a backup over the present files */
+	bool accepts_loss;				/* the argument accept_data_loss */
 	bool		wait;				/* answer when it is over, not when accepted */
 	int64_t		timeout_ms;			/* for wait; 0 = 60 s */
 	const struct json_t *slots; /* FAILSAFE: the leader's slot positions by name; borrowed, may be NULL */
@@ -770,6 +779,7 @@ typedef struct HaSlotReport
 
 /* How many permanent logical slots could not be used on this standby. */
 extern int	ha_missing_slots(const HaSettings *settings, const HaPostgres *postgres);
+extern uint64_t ha_unlogged_check_wanted(const HaNode *node);
 extern int	ha_slot_report(const HaNode *node, HaSlotReport *rows, int max);
 
 /*

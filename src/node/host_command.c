@@ -60,6 +60,7 @@ describe_node(Host *host)
 		.now_ms = clock_now_ms(),
 		.context = host,
 		.log = log_message,
+		.query = host_query_status,
 		.event = add_event,
 	};
 }

@@ -12,6 +12,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/clock.h"
 #include "cluster/text.h"
 #include "node/host_internal.h"
 
@@ -68,6 +69,30 @@ collect(Host *host, const char *name, const struct HeldAnswer *held, json_t *sta
 		return;
 	query->sent_ms = now_ms;
 	query->is_open = peers_get(host->peers, member->api_url, READY_RESPONSE_MS, responded, query);
+}
+
+/* CommandNode.query.  A member that cannot be queried counts as one that has not responded. */
+bool
+host_query_status(void *host, const char *name, int64_t since_ms, json_t *statuses)
+{
+	const Member *member = cluster_find_member(host_view(host), name);
+	struct StatusQuery *query = member != NULL ? query_of(host, member) : NULL;
+
+	if (query == NULL)
+		return true;
+	if (query->status_ms >= since_ms)
+	{
+		if (strcmp(text_of(json_object_get(query->status, "patroni"), "name"), name) == 0)
+			json_object_set(statuses, name, query->status);
+		return true;
+	}
+	if (!query->is_open)
+	{
+		query->sent_ms = clock_now_ms();
+		query->is_open =
+			peers_get(((Host *) host)->peers, member->api_url, READY_RESPONSE_MS, responded, query);
+	}
+	return !query->is_open;
 }
 
 /* The command has reached its end.  True: it has a copy of the answer, and is in COMMAND_READY. */

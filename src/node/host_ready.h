@@ -20,6 +20,7 @@ struct HeldAnswer
 
 extern bool host_ready_hold(Command *command, const CommandNode *node, const Answer *answer);
 extern bool host_ready_poll(Host *host, Command *command, int64_t now_ms);
+extern bool host_query_status(void *host, const char *name, int64_t since_ms, json_t *statuses);
 extern void host_ready_forget(Host *host, bool is_closing);
 
 #endif /* PATRONI_NODE_HOST_READY_H */

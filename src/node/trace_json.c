@@ -166,6 +166,7 @@ static const Field command_fields[] = {
 	FIELD(HaCommand, from_leader),
 	FIELD(HaCommand, from_source),
 	FIELD(HaCommand, is_delta),
+	FIELD(HaCommand, accepts_loss),
 	FIELD(HaCommand, wait),
 	FIELD(HaCommand, timeout_ms),
 };

@@ -18,7 +18,7 @@ const ACTIONS = {
 			member.isCandidate ? `${member.name} is a failover candidate.`
 				: `The switchover will probably be refused: ${member.objections.join('; ') || `${member.name} is not a failover candidate`}.`,
 			`All sessions on ${leader} are disconnected, and it becomes a standby.`,
-			'No acknowledged commit is lost, but unlogged tables are emptied.'],
+			'No acknowledged commit is lost. It is refused if unlogged tables have rows, unless accept_unlogged_loss is on.'],
 		request: { method: 'POST', path: 'switchover', body: { leader, candidate: member.name } },
 		scheduleField: 'scheduled_at',
 	}),
@@ -28,9 +28,10 @@ const ACTIONS = {
 		question: `Promote ${member.name}?`,
 		consequences: [
 			`Commits that ${member.name} has not received are lost, even if they were acknowledged.`,
+			'Replication slots that it lacks and the rows of unlogged tables are lost too.',
 			member.objections.length > 0 && `It was not promoted automatically: ${member.objections.join('; ')}.`,
 			'If the former primary can be started, start it instead.'],
-		request: { method: 'POST', path: 'failover', body: { candidate: member.name } },
+		request: { method: 'POST', path: 'failover', body: { candidate: member.name, accept_data_loss: true } },
 	}),
 	reload: member => ({
 		verb: 'Reload',
@@ -41,7 +42,7 @@ const ACTIONS = {
 	'rolling-restart': () => ({
 		verb: 'Restart all',
 		question: 'Restart all members, one at a time?',
-		consequences: ['All sessions are disconnected.', 'Writes stop briefly for a switchover, which empties unlogged tables.', 'It continues if you close this page.'],
+		consequences: ['All sessions are disconnected.', 'Writes stop briefly for a switchover, or for a restart of the primary if unlogged tables have rows.', 'It continues if you close this page.'],
 		request: { method: 'POST', path: 'rolling_restart', body: {} },
 		result: 'Started. Its progress is shown under "Scheduled actions".',
 	}),

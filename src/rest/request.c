@@ -191,6 +191,9 @@ parse_headers(const char *head, const char *end, ServerRequest *request)
 			request->is_repeatable = false;
 		if ((value = header_value(head, line_end, "Accept:", &length)) != NULL)
 			request->wants_page = names_word(value, length, "application/xhtml+xml");
+		if ((value = header_value(head, line_end, "User-Agent:", &length)) != NULL)
+			request->is_of_patroni =
+				length > strlen("Patroni/") && memcmp(value, "Patroni/", strlen("Patroni/")) == 0;
 		if ((value = header_value(head, line_end, "Host:", &host_length)) != NULL)
 			host = value;
 		if ((value = header_value(head, line_end, "Origin:", &origin_length)) != NULL)

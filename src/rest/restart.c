@@ -171,6 +171,7 @@ reinitialize_check(RestRestart *restart, const json_t *body, const Settings *set
 	if (!read_flag(body, "force", &command->force) ||
 		!read_flag(body, "from_leader", &command->from_leader) ||
 		!read_flag(body, "delta", &command->is_delta) ||
+		!read_flag(body, "accept_data_loss", &command->accepts_loss) ||
 		!read_flag(body, "from_source", &command->from_source))
 		return refuse(result, 400, NULL);
 	if (command->is_delta && (command->from_leader || command->from_source))

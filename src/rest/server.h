@@ -36,6 +36,7 @@ typedef struct ServerRequest
 	bool is_repeatable; /* HTTP/1.1, without "Connection: close": the connection may go on */
 	bool wants_page;    /* it accepts what only a browser does that opens a page */
 	bool is_cross_site; /* a browser sends it for a page that is not ours */
+	bool is_of_patroni; /* its User-Agent is that of patronictl (patroni/utils.py) */
 	bool lacks_tls;     /* it came as plain HTTP to a port with TLS */
 	char host[SERVER_HOST_MAX]; /* the Host header; "" unless it is a host and perhaps a port */
 	bool has_authorization;

@@ -688,7 +688,8 @@ sub switch_to
 	my $leader = $self->wait_for_leader;
 
 	return $leader if $leader == $to;
-	my ($status, undef, $err) = $leader->try_sql("SELECT patroni.switchover('$to->{name}', timeout => '$default_timeout s')",
+	my $consent = $option{accept_data_loss} ? ', accept_data_loss => true' : '';
+	my ($status, undef, $err) = $leader->try_sql("SELECT patroni.switchover('$to->{name}', timeout => '$default_timeout s'$consent)",
 		timeout => 2 * $default_timeout, reconnect => 1);
 
 	# the switchover stops the server of this session

@@ -19,7 +19,7 @@
 
 #include <cmocka.h>
 
-#include "cluster/apply_delay.h"
+#include "cluster/member_wait.h"
 #include "cluster/text.h"
 
 #define SERVERS_MAX 3
@@ -199,7 +199,8 @@ status_of(int index)
 				  server->is_delayed, "previous_settings",
 				  server->rejects_settings && server->n_starts > 0 ? "huge_pages" : NULL));
 	if (server->is_delayed && server->n_starts > 0 && server->phase == CAUGHT_UP)
-		json_object_set_new(status, "progress", json_string(PROGRESS_APPLY_DELAY));
+		json_object_set_new(json_object_get(status, "patroni_bgw"), MEMBER_WAIT_FIELD,
+							json_string(member_wait_name(MEMBER_WAITS_FOR_DELAY)));
 	else if (index == world.primary)
 		json_object_update_new(status, json_pack("{s:{s:i}, s:[{s:s}]}", "xlog", "location", 1000,
 												 "replication", "sync_state",
@@ -411,9 +412,11 @@ inject(Fault fault)
 static bool
 begin(const char *operation, bool only_pending, Answer *answer)
 {
-	const RollingRequest request = { operation,	   only_pending,
-									 TIMEOUT_MS,   world.settings.is_paused,
-									 world.now_ms, NULL };
+	const RollingRequest request = { .operation = operation,
+									 .only_pending = only_pending,
+									 .step_timeout_ms = TIMEOUT_MS,
+									 .is_paused = world.settings.is_paused,
+									 .wall_ms = world.now_ms };
 	char *text = rolling_begin(&request, &world.view, answer);
 
 	if (text == NULL)

@@ -247,6 +247,7 @@ order(int node, HaCommandKind kind)
 	HaCommand command = { .id = (uint64_t) sim.now_us << 8 | (uint64_t) node, .kind = kind };
 
 	sim_trace(node, "OPERATOR orders a %s", kind == HA_COMMAND_FAILOVER ? "failover" : "reinit");
+	command.accepts_loss = true;
 	if (kind == HA_COMMAND_FAILOVER)
 		snprintf(command.candidate, sizeof(command.candidate), "%s", sim.node[node].name);
 	else

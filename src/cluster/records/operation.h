@@ -30,6 +30,9 @@ RECORD_TEXT(operation, leader,
 	"The leader when it began, or the member that runs the leader's steps.")
 RECORD_LIST(operation, steps, "The [steps](#a-step-of-a-rolling-operation) so far.")
 RECORD_FLAG(operation, pending, "Only members with a pending restart are restarted.")
+RECORD_FLAG(operation, accept_data_loss, "Rolling restart: the option `--accept-data-loss`.")
+RECORD_TEXT(operation, switchover_refusal,
+			"Rolling restart: why the primary is restarted in place instead of being replaced.")
 RECORD_BIGINT(operation, sync_standbys, "The number of synchronous standbys when it began.")
 RECORD_FLAG(operation, agent,
 	"It is executed by agents (`ctl/agent.h`), which write most of the following fields.")

@@ -66,6 +66,9 @@ confirm(const Ctl *ctl, const Witness *witness, const SiteRequest *request)
 				"WARNING: Site \"%s\" lacks at least %llu bytes of WAL, which will be lost.\n",
 				target->site, (unsigned long long) (lease->lsn - target->lsn));
 	warn_of_slots(lease);
+	if (!request->is_failover && lease->n_user_slots > 0 && !request->accepts_loss)
+		return refuse(request, "was not requested", "it would lose replication slots",
+					  "Drop them first, or add --accept-data-loss.");
 	if (!request->is_failover)
 		check_before_site_switchover(ctl, &witness->view);
 	if (ctl->flags[OPTION_FORCE])

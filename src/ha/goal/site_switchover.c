@@ -110,6 +110,8 @@ ha_do_site_switchover(HaNode *node, const HaRule *rule)
 {
 	HaSite *site = &node->site;
 	const SiteRequest *request = &site->witness.request;
+	uint64_t version = site->witness.versions[SITE_KEY_REQUEST];
+	const char *unlogged;
 	char text[HA_REASON_MAX];
 
 	/* only the worker knows the walsenders */
@@ -128,9 +130,17 @@ ha_do_site_switchover(HaNode *node, const HaRule *rule)
 			ha_wake(node, ha_min(node->now_ms + LOOK_MS, wait_deadline_ms(node)));
 		else
 			refuse(node, text);
+		return;
 	}
-	else if (ha_is_checkpointed(node, site->witness.versions[SITE_KEY_REQUEST], rule->name,
-								"a checkpoint shortens the site switchover"))
+	unlogged = request->accepts_loss ? "" : ha_unlogged_loss(node, version, false);
+	if (unlogged != NULL && unlogged[0] != '\0')
+	{
+		snprintf(text, sizeof(text), "it %.*s" HA_ACCEPT_HINT, HA_LOSS_MAX, unlogged);
+		refuse(node, text);
+	}
+	else if (ha_is_checkpointed(node, version, rule->name,
+								"a checkpoint shortens the site switchover") &&
+			 unlogged != NULL)
 	{
 		snprintf(text, sizeof(text), "a switchover to site \"%s\" was requested", request->target);
 		ha_set_goal(node, HA_GOAL_SITE_SWITCHOVER, rule->name, text);

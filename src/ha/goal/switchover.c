@@ -10,8 +10,8 @@
  * A switchover loses nothing, so maximum_lag_on_failover does not apply to a
  * candidate that streams: the primary runs until it has nearly caught up.  The
  * leader also waits, for the request's wait_ms, for obstacles that end
- * automatically (patience.c).  Nor does it lose a user's replication slot; a
- * failover is the operator's way to accept that.
+ * automatically (patience.c).  Nor does it lose a user's replication slot or the rows
+ * of an unlogged table, unless the request accepts that.
  *-------------------------------------------------------------------------
  */
 #ifdef HA_RULES_ONLY
@@ -59,15 +59,13 @@ put_request(HaNode *node, const FailoverRequest *request, const char *rule, cons
 	ha_set_text(node, action, failover_to_text(request));
 }
 
-/* Clear the failover key; "refused" says why, or NULL when it was carried out. */
-void
-ha_clear_request(HaNode *node, const char *refused, const char *rule, const char *because)
+/* "empty" is what the cleared key gets, besides the reason. */
+static void
+clear_request(HaNode *node, FailoverRequest empty, const char *refused, const char *rule,
+			  const char *because)
 {
-	FailoverRequest empty;
-
 	if (!node->view.failover.exists || !ha_is_ready(node, FOR_FAILOVER))
 		return;
-	memset(&empty, 0, sizeof(empty));
 	if (refused != NULL)
 	{
 		ha_name_copy(empty.refused, sizeof(empty.refused), refused);
@@ -75,6 +73,13 @@ ha_clear_request(HaNode *node, const char *refused, const char *rule, const char
 			   node->view.failover.leader[0] ? "switchover" : "failover", refused);
 	}
 	put_request(node, &empty, rule, because);
+}
+
+/* Clear the failover key; "refused" says why, or NULL when it was carried out. */
+void
+ha_clear_request(HaNode *node, const char *refused, const char *rule, const char *because)
+{
+	clear_request(node, (FailoverRequest){ 0 }, refused, rule, because);
 }
 
 /* Would that member be refused for not being synchronous?  Not where an operator names it to replace a lost leader. */
@@ -132,20 +137,34 @@ describe_candidate(const HaNode *node, const char *name, HaCandidate *candidate)
 	return reasons | HA_WHY(HA_UNFIT_REPLAY_HELD);
 }
 
-/* Would this request, if it is a switchover, lose a user's slot with that candidate? */
+/*
+ * Would this request, if it is a switchover, lose a user's slot with that candidate?  For a
+ * failover, command/loss.c has asked.
+ */
 static bool
 lacks_slots(const HaNode *node, const char *name, char text[HA_REASON_MAX])
 {
-	static const char override[] = "; \"patroni_ctl failover\" accepts the loss";
+	const FailoverRequest *request = &node->view.failover;
 	const HaPeer *answer = ha_race_answer(node, name);
 	char reason[HA_REASON_MAX];
 
-	if (node->view.failover.leader[0] == '\0' || answer == NULL || !answer->is_reachable ||
+	if (request->leader[0] == '\0' || answer == NULL || !answer->is_reachable ||
 		!ha_slots_would_be_lost(node, answer, reason))
 		return false;
-	snprintf(text, HA_REASON_MAX - strlen(override), "\"%.40s\" %.168s", name, reason);
-	memcpy(text + strlen(text), override, sizeof(override));
+	snprintf(text, HA_REASON_MAX, "\"%.40s\" %.168s%s", name, reason,
+			 failover_accepts_loss(request) ? "" : HA_ACCEPT_HINT);
 	return true;
+}
+
+/* Even a request that accepts the loss waits briefly, because a slot may be about to be copied. */
+static bool
+gives_up_slots(const HaNode *node)
+{
+	const FailoverRequest *request = &node->view.failover;
+
+	return failover_accepts_loss(request) &&
+		   (request->loses[0] != '\0' || request->version < node->lease.version ||
+			node->now_ms >= node->switchover.seen_ms + ha_min(request->wait_ms, HA_BRIEF_WAIT_MS));
 }
 
 /* A race could then be won by a member that would lose a slot. */
@@ -172,7 +191,7 @@ candidate_problem(const HaNode *node, const char *name, char text[HA_REASON_MAX]
 	/* it would not receive the shutdown checkpoint; a standby leader writes none */
 	if (node->view.failover.wait_ms == 0 || node->settings.is_standby_cluster ||
 		is_streaming(node, name))
-		return lacks_slots(node, name, text) ? text : NULL;
+		return !gives_up_slots(node) && lacks_slots(node, name, text) ? text : NULL;
 	snprintf(text, HA_REASON_MAX, "\"%.100s\" is not streaming WAL", name);
 	return text;
 }
@@ -325,6 +344,15 @@ is_better_candidate(const HaNode *node, const HaPeer *peer, const HaPeer *than)
 	return ha_race_is_better(node, peer, than);
 }
 
+/* Replace the request with a more precise one, which gets the rest of its time. */
+static void
+amend_request(HaNode *node, FailoverRequest *request, const HaRule *rule, const char *because)
+{
+	if (request->wait_ms > 0)
+		request->wait_ms = ha_max(wait_deadline_ms(node) - node->now_ms, 1);
+	put_request(node, request, rule->name, because);
+}
+
 /*
  * Write the best of those who can take over into the request, where a race would
  * not do: a standby leader has most WAL, and would win it again; a race stays in the site.
@@ -344,9 +372,39 @@ name_candidate(HaNode *node, const HaRule *rule)
 	if (best == NULL || !ha_is_ready(node, FOR_FAILOVER))
 		return;
 	ha_name_copy(request.candidate, sizeof(request.candidate), best->name);
-	if (request.wait_ms > 0)
-		request.wait_ms = ha_max(wait_deadline_ms(node) - node->now_ms, 1);
-	put_request(node, &request, rule->name, "the best candidate was chosen");
+	amend_request(node, &request, rule, "the best candidate was chosen");
+}
+
+/*
+ * Refuse a request that would empty unlogged tables, or write into it the loss that it accepts, for
+ * the client's answer.  "unlogged" is from ha_unlogged_loss().  False: there is no loss to report.
+ */
+static bool
+report_loss(HaNode *node, const HaRule *rule, const char *unlogged)
+{
+	FailoverRequest request = node->view.failover;
+	char slots[HA_REASON_MAX] = "";
+	char text[HA_REASON_MAX];
+	int slots_max = unlogged[0] != '\0' ? 70 : 240;
+
+	if (!failover_accepts_loss(&request))
+	{
+		snprintf(text, sizeof(text), "it %.*s" HA_ACCEPT_HINT, HA_LOSS_MAX, unlogged);
+		if (unlogged[0] != '\0')
+			clear_request(node, (FailoverRequest){ .would_empty_unlogged = true }, text, rule->name,
+						  "the request was rejected");
+		return unlogged[0] != '\0';
+	}
+	if (!lacks_slots(node, request.candidate, slots) && unlogged[0] == '\0')
+		return false;
+	if (!ha_is_ready(node, FOR_FAILOVER))
+		return true;
+	if (snprintf(request.loses, sizeof(request.loses), "%.*s%s%s%s", slots_max, slots,
+				 slots[0] != '\0' && unlogged[0] != '\0' ? "; " : "",
+				 unlogged[0] != '\0' ? "it " : "", unlogged) > 0)
+		ha_log(node, 2, rule->name, "the request accepts a loss: %s", request.loses);
+	amend_request(node, &request, rule, "the accepted loss was recorded");
+	return true;
 }
 
 /* Bytes of WAL that a candidate must replay before its promotion, received or not. */
@@ -566,6 +624,7 @@ ha_do_switchover(HaNode *node, const HaRule *rule)
 	const FailoverRequest *request = &node->view.failover;
 	const char *self = node->settings.name;
 	const char *refused = NULL;
+	const char *unlogged = "";
 	char		text[HA_REASON_MAX];
 	char		because[HA_REASON_MAX];
 
@@ -641,6 +700,12 @@ ha_do_switchover(HaNode *node, const HaRule *rule)
 		name_candidate(node, rule);
 		return;
 	}
+	if (request->loses[0] == '\0')
+	{
+		unlogged = ha_unlogged_loss(node, request->version, failover_accepts_loss(request));
+		if (unlogged != NULL && report_loss(node, rule, unlogged))
+			return;
+	}
 	if (node->settings.is_standby_cluster)
 	{
 		ha_release(node, 0, rule->name, "another member will follow the source");
@@ -650,6 +715,8 @@ ha_do_switchover(HaNode *node, const HaRule *rule)
 	if (wants_warm_up(node) && node->postgres.warmed_version != request->version)
 		return;
 	if (!has_candidate_replayed(node, rule) || !is_checkpointed(node, rule) || !is_candidate_ready(node, rule))
+		return;
+	if (unlogged == NULL)
 		return;
 	node->switchover.checkpoint_asked_ms = 0;
 	snprintf(because, sizeof(because), "%s to %s%.100s%s was requested",

@@ -164,6 +164,8 @@ sub add_routes
 	$routes{second} = printed_string($primary, '--bulk') // $routes{list};    # 1.4.0 has only one
 	$routes{standby} = $routes{haproxy} =~ s/\bport=\K(\d+)/$1 + 1/er;
 
+	$self->edit_config($primary, { accept_unlogged_loss => JSON::PP::true });    # the application has a cache
+
 	# On a busy machine, a login to PgBouncer's console takes longer than the default, and then nothing is paused.
 	$self->edit_config($primary, { proxies => { pgbouncer => { connect_timeout => 5, pause_timeout => $self->scaled(2), resume_timeout => $self->scaled(10) } } })
 		if $self->{heartbeat_ms} > 2000;
