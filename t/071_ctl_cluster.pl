@@ -140,7 +140,7 @@ $cluster->wait_for('no leader', sub { !defined $cluster->key('leader') });
 is(($cluster->patroni_ctl('switchover', $scope, '--force'))[2], 'Error: This cluster has no leader', 'switchover: without a leader');
 $cluster->put_key('members/node3', '{"conn_url":"postgres://127.0.0.1:1/postgres","api_url":"http://127.0.0.1:1/patroni"}');
 like($cluster->ctl(qw(failover --candidate node3 --force)), qr/^1 .*node3 reports no WAL position/s, 'failover: a candidate that is down may lack commits');
-$cluster->ctl_prints('falls back to the store', qr/ Could not failover using Patroni api, falling back to DCS$/m, 'failover', $scope,
+$cluster->ctl_is_refused('falls back to the store, and cannot confirm the result', qr/ Could not failover using Patroni api, falling back to DCS$/m, 'failover', $scope,
 	'--candidate', 'node3', '--force', '--accept-data-loss');
 is_deeply($cluster->key_json('failover'), { member => 'node3' }, 'which has the request');
 

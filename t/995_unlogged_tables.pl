@@ -48,6 +48,20 @@ fill();
 like($standby->sql('SELECT patroni.switchover(accept_data_loss => true)'), qr/^Successfully switched over.*accepted: .*$empties/, 'a switchover that accepts it names it');
 swap();
 
+# If the leader's REST API is unreachable, the request goes through the DCS.
+my $address = $primary->{config}{restapi}{connect_address};
+my $closed = '127.0.0.1:' . PatroniCluster::free_port();
+
+$primary->{config}{restapi}{connect_address} = $closed;
+$primary->reconfigure;
+$cluster->wait_for('that address is published', sub { $primary->member_key->{api_url} =~ /\Q$closed/ });
+fill();
+like($standby->ctl(qw(switchover --force)), qr/^1 .*falling back to DCS.*$empties/s, 'the command waits for the refusal');
+like($standby->ctl(qw(switchover --force --accept-data-loss)), qr/^0 .*falling back to DCS.*Successfully switched over/s, 'or for the success');
+$primary->{config}{restapi}{connect_address} = $address;
+$primary->reconfigure;
+swap();
+
 # Without a free background process, the files decide.
 $primary->succeeds(qw(edit-config --force --pg max_worker_processes=2));
 $cluster->wait_for('a restart is pending', sub { $primary->member_key->{pending_restart} });

@@ -15,11 +15,14 @@
 #include "cluster/text.h"
 #include "cluster/voters.h"
 #include "command/loss.h"
+#include "command/move.h"
 #include "command/ready.h"
 #include "ctl/lost_primary.h"
 #include "ctl/member_login.h"
 #include "ctl/store_update.h"
 #include "ha/patience.h"
+
+#define RESULT_WAIT_MS 60000 /* for a request that was written to the DCS */
 
 typedef struct Change
 {
@@ -346,6 +349,40 @@ write_to_store(const Change *change)
 	return outcome == DCS_DONE;
 }
 
+/*
+ * Wait for the result of write_to_store(), and print it.  Returns the exit code.  This replaces
+ * the cluster's groups, so change->group is invalid afterward.
+ */
+static int
+await_result(Change *change)
+{
+	const ClusterView *view = &change->group->view;
+	const Member *candidate = cluster_find_member(view, change->candidate);
+	uint64_t old_version = view->failover.version;
+	Move move = { .is_switchover = strcmp(change->action, "switchover") == 0 };
+	int64_t until_ms = clock_now_ms() + RESULT_WAIT_MS;
+	Answer answer;
+
+	if (candidate != NULL && candidate->state != MEMBER_RUNNING)
+		return ctl_fail("Member %s is not running. The request stays in the DCS", candidate->name);
+	snprintf(move.request.candidate, sizeof(move.request.candidate), "%s", change->candidate);
+	memcpy(move.old_leader, view->leader, sizeof(move.old_leader));
+	while (view->failover.version == old_version || !move_look(&move, view, &answer))
+	{
+		if (clock_now_ms() >= until_ms)
+		{
+			ctl_set_outcome(ANSWER_TIMED_OUT, NULL);
+			return ctl_fail("The %s is requested, and may still take place", change->action);
+		}
+		(void) cluster_await(change->ctl, change->cluster, until_ms);
+		view = &change->cluster->groups[0].view;
+	}
+	if (answer.outcome != ANSWER_OK)
+		return ctl_fail("%s", answer.text);
+	puts(answer.text);
+	return CTL_EXIT_OK;
+}
+
 /* REST refuses in Patroni's words, which do not say what is wrong with the candidates. */
 static void
 print_unfit_candidates(const Change *change)
@@ -413,7 +450,9 @@ carry_out(Change *change)
 		if (!write_to_store(change))
 			return CTL_EXIT_ERROR;
 		members_print(ctl, change->cluster, "pretty", false);
-		return CTL_EXIT_OK;
+		if (ctl_is_patronictl(ctl) || change->scheduled_at[0] != '\0')
+			return CTL_EXIT_OK;
+		return await_result(change);
 	}
 	if (answer.status != 200 && answer.status != 202)
 	{
