@@ -235,9 +235,9 @@ typedef struct FailoverRequest
 	char		scheduled_at[64];	/* as written */
 	char		refused[CLUSTER_REASON_MAX];	/* ours: why the last one was refused, in a
 											 * cleared key: {"refused": "..."}; "" = absent */
-	int64_t wait_ms;   /* ours: how long a switchover may wait for its candidate; 0 = absent */
-	bool discards_wal; /* ours: the candidate does not get the WAL of other standbys first */
-	LossConsent consent;			/* ours: the field "accept_data_loss" */
+	int64_t wait_ms;	 /* ours: how long a switchover may wait for its candidate; 0 = absent */
+	bool discards_wal;	 /* ours: the candidate does not get the WAL of other standbys first */
+	LossConsent consent; /* ours: the field "accept_data_loss" */
 	char loses[CLUSTER_REASON_MAX]; /* ours: the accepted loss that the leader has found */
 	bool would_empty_unlogged;		/* ours: that was the reason of "refused" */
 	uint64_t	version;

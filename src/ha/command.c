@@ -208,9 +208,10 @@ has_own_slot(const HaNode *node, HaProblem *problem)
 		if (strcmp(rows[i].kind, "local") == 0 && count++ == 0)
 			first = i;
 	if (count > 0)
-		snprintf(problem->text, sizeof(problem->text),
-				 "it would lose replication slot \"%.64s\"%s, which only this member has" HA_ACCEPT_HINT,
-				 rows[first].name, count > 1 ? " and others" : "");
+		snprintf(
+			problem->text, sizeof(problem->text),
+			"it would lose replication slot \"%.64s\"%s, which only this member has" HA_ACCEPT_HINT,
+			rows[first].name, count > 1 ? " and others" : "");
 	free(rows);
 	return count > 0;
 }

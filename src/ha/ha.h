@@ -30,10 +30,10 @@
 
 #define HA_REASON_MAX		256
 #define HA_TEXT_MAX			512
-#define HA_LOSS_MAX 176
+#define HA_LOSS_MAX			176
 
 /* Follows the reason of a refusal that accept_data_loss would have prevented. */
-#define HA_ACCEPT_HINT "; --accept-data-loss accepts that"
+#define HA_ACCEPT_HINT		"; --accept-data-loss accepts that"
 #define HA_HANG_MAX			CLUSTER_HANG_MAX
 #define HA_MISSING_SLOT_MAX 168
 #define HA_ACTIONS_MAX		512
@@ -246,8 +246,8 @@ typedef struct HaPostgres
 	Lsn			checkpoint_lsn;
 	Lsn			checkpoint_redo;
 	uint64_t	warmed_version;		/* of the key "failover" whose warm-up is over; 0 = none */
-	bool checks_unlogged;			 /* the observer follows ha_unlogged_check_wanted() */
-	uint64_t unlogged_version;		 /* for which it has done so; 0 = none */
+	bool checks_unlogged;			/* the observer follows ha_unlogged_check_wanted() */
+	uint64_t unlogged_version;		/* for which it has done so; 0 = none */
 	char unlogged_loss[HA_LOSS_MAX]; /* the result, in words that follow "it"; "" = no loss */
 	uint32_t	checkpoint_timeline;
 	Lsn			minimum_recovery_lsn;
