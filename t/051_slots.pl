@@ -266,7 +266,7 @@ $cluster->check_reports($standby, 'slot_unusable');
 $offset = $standby->log_size;
 like(($leader->try_sql("SELECT patroni.switchover('$standby->{name}', timeout => '6 s')"))[2],
 	qr/would lose replication slot "late"/, 'a switchover to the member with that copy is refused');
-$leader->try_sql("SELECT patroni.failover('$standby->{name}')");
+$leader->try_sql("SELECT patroni.failover('$standby->{name}', accept_data_loss => true)");
 $cluster->wait_for_leader(is => $standby);
 $standby->soon_logs('the log says that consumers of the slot have to be looked after',
 	qr/logical slot "late" was not copied here .*it is not recreated/, $offset);

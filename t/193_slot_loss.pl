@@ -100,7 +100,7 @@ $primary->sql(q{SELECT pg_replication_slot_advance('archive', pg_current_wal_flu
 write_segments();
 is(($cluster->patroni_ctl('reinit', $cluster->{scope}, qw(--force --wait), $standby->{name}))[0], 0, 'the standby is cloned');
 $cluster->settle;
-like(refusal(), qr/would lose replication slot "archive" and 1 more: required WAL is missing.*patroni_ctl failover/, 'a switchover that would lose a physical slot is refused');
+like(refusal(), qr/would lose replication slot "archive" and 1 more: required WAL is missing.*--accept-data-loss/, 'a switchover that would lose a physical slot is refused');
 $primary->sql(q{SELECT pg_replication_slot_advance('archive', pg_current_wal_flush_lsn())});
 $cluster->is_soon(sub { is_safe('archive') }, 't', 'that slot is usable once its consumer has advanced');
 like(refusal(), qr/would lose replication slot "feed"/, 'a switchover that would lose a logical slot is refused');
@@ -113,7 +113,7 @@ $cluster->edit_config({ preferred_primary => undef });
 
 # --- a failover does not wait, and the loss stays in the verdict ---
 
-is(($cluster->patroni_ctl('failover', $cluster->{scope}, qw(--force --candidate), $standby->{name}))[0], 0, 'a failover accepts the loss');
+is(($cluster->patroni_ctl('failover', $cluster->{scope}, qw(--force --accept-data-loss --candidate), $standby->{name}))[0], 0, 'a failover can accept the loss');
 unlike($primary->log_text($offset), qr/switchover waits/, 'without a wait');
 swap();
 like($primary->wait_for_finding('slot_lost'), qr/has lost replication slot "feed": it was not copied/, 'the verdict names the lost slot');

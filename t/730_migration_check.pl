@@ -72,6 +72,14 @@ symlink "$base/bin/postgres", "$base/links/postgres" or BAIL_OUT("symlink: $!");
 	is(check('migration', bin_dir => ''), '0 ', 'and so is the library');
 }
 
+# The files of an unlogged table with one page.
+mkdir "$base/data/$_" for qw(base base/5);
+PatroniCluster::spew("$base/data/base/5/16384_init", '');
+PatroniCluster::spew("$base/data/base/5/16384", "\0" x 8192);
+like(check('migration'), qr/^0 .*accept_unlogged_loss=true/s, 'the consent to empty unlogged tables is offered');
+is(check('migration', dynamic => '{"accept_unlogged_loss": true}'), '0 ', 'unless it is given');
+unlink "$base/data/base/5/16384";
+
 # The beginning of a slot's file: four fields, the name, and the database.
 mkdir "$base/data/$_" for qw(pg_replslot pg_replslot/connector);
 PatroniCluster::spew("$base/data/pg_replslot/connector/state", pack('x16 Z64 L', 'connector', 5));

@@ -36,7 +36,8 @@ $old->sql($create);
 $south->wait_for('the standby site knows the slots', sub { keys %{ ($south->key_json('status') // {})->{user_slots} // {} } == 2 });
 unlike($new->log_text, qr/has lost replication slot/, 'a standby site reports no loss');
 
-my ($status, undef, $err) = $north->patroni_ctl(qw(site-switchover --force));
+like($north->ctl(qw(site-switchover --force)), qr/^1 .*would lose replication slots.*--accept-data-loss/s, '--force does not give the slots up');
+my ($status, undef, $err) = $north->patroni_ctl(qw(site-switchover --force --accept-data-loss));
 is($status, 0, 'the site switchover succeeds');
 like($err, qr/slots will be lost: declared feed$/m, 'and names the slots first');
 like($new->wait_for_finding('slot_lost'), qr/"declared": it did not survive .* a change of the primary site/, 'the verdict reports the loss');
@@ -47,5 +48,13 @@ $south->is_soon(\&lost, 'feed', 'it is reported until its consumer has used it',
 $new->sql($create);
 $south->is_soon(\&lost, 'none', 'and the other one until it is created again', every_ms => 200);
 $north->is_soon(sub { ($old->try_sql("SELECT count(*) FROM ($logical) s"))[1] }, 0, 'the former primary site keeps neither');
+
+$south->edit_config({ slots => undef });
+$south->wait_for('the slots are dropped', sub {
+	$new->try_sql(q{SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_type = 'logical'});
+	return !keys %{ ($north->key_json('status') // {})->{user_slots} // {} };
+}, every_ms => 200);
+$new->sql('CREATE UNLOGGED TABLE basket AS SELECT 1');
+like($south->ctl(qw(site-switchover --force)), qr/^1 .*would empty unlogged table public.basket/s, 'unlogged rows are not given up either');
 
 done_testing();

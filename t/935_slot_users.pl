@@ -108,7 +108,7 @@ $cluster->wait_for('the REST API knows that', sub { !$standby->rest('/patroni')-
 like($primary->ctl('failover', $scope, '--candidate', $standby->{name}), qr/^1 (?!.*would lose).*Aborting/s, 'a failover does not warn of a slot that is copied');
 $primary->sql(q{SELECT pg_create_logical_replication_slot(name, 'pgoutput') FROM unnest('{own,second}'::name[]) AS name});
 $cluster->wait_for('the standby cannot copy them', sub { ($standby->rest('/patroni')->{json}{missing_slots} // 0) == 2 });
-like($primary->ctl('failover', $scope, '--candidate', $standby->{name}), qr/^1 .*would lose replication slot "own".*2 slots in all.*Aborting/s, 'but names one that is not, before it asks');
+like($primary->ctl('failover', $scope, '--candidate', $standby->{name}), qr/^1 .*would lose replication slot "own".*2 slots in all.*--accept-data-loss/s, 'but is refused for one that is not');
 $primary->sql(q{SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_type = 'logical'});
 
 # --- the standby's own slots ---
@@ -120,7 +120,8 @@ $cluster->settle;
 $cluster->is_soon(sub { join ' ', sort split ' ', remembered() }, 'own second', 'a dropped slot is forgotten');
 unlike($standby->log_text, qr/has lost replication slot/, 'and neither that nor a restart is a loss');
 $cluster->wait_for('the standby shows its slots', sub { 2 == grep { $_->{kind} eq 'local' } @{ $standby->rest('/overview')->{json}{slots} // [] } });
-like($primary->ctl(qw(reinit --force --wait), $scope, $standby->{name}), qr/^0 .*slot "own" exists only on member $standby->{name}/s, 'reinit names a slot that it loses');
+like($primary->ctl(qw(reinit --force --wait), $scope, $standby->{name}), qr/^1 .*slot "(own|second)" and others, which only this member has/s, 'reinit names a slot that it would lose');
+like($primary->ctl(qw(reinit --force --wait --accept-data-loss), $scope, $standby->{name}), qr/^0 .*Reinitialize is completed/s, 'which can be accepted');
 like($primary->wait_for_finding('slot_lost'), qr/existed only on this member/, 'and so does the verdict');
 $cluster->edit_config({ ignore_slots => [ { name => 'own' } ] });
 $cluster->is_soon(\&lost, 'second', 'ignore_slots gives one up');

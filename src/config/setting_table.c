@@ -129,6 +129,8 @@ const Setting setting_table[] = {
 	  DOC("In synchronous mode, how long a fast shutdown may take before it becomes immediate. 0 means 60 seconds, as in the other modes.") },
 	{ "dcs", "switchover_warmup_timeout", SECONDS(0, 3600), DEFAULT("0"), BOTH(switchover_warmup_timeout_ms),
 	  DOC("How long a switchover waits for the candidate to load the blocks that are in the primary's `shared_buffers`. Clients continue meanwhile. 0 disables the warm-up.") },
+	{ "dcs", "accept_unlogged_loss", IS(BOOL), HA(accept_unlogged_loss),
+	  DOC("Lets planned changes of the primary empty the unlogged tables without `--accept-data-loss`. Turn it on if they hold only caches.") },
 	{ "dcs", "primary_race_backoff", SECONDS(0, NO_LIMIT), DEFAULT("0"), HA(primary_race_backoff_ms),
 	  DOC("How long a standby that still receives WAL leaves an expired leader lock alone. It does not apply when the primary has released the lock.") },
 	{ "dcs.health", "connect_timeout", TIME(0, NO_LIMIT), FILLS(health_connect_timeout_ms),

@@ -562,7 +562,12 @@ body_read(void *arg, const char *text, size_t length)
 		pending_free(pending);
 	}
 	else
+	{
+		/* Patroni's clients cannot accept a loss, so their request for a failover does */
+		if (pending->call == REST_FAILOVER && pending->request.is_of_patroni)
+			json_object_update_missing_new(body, json_pack("{s:b}", "accept_data_loss", true));
 		make_call(pending, body);
+	}
 	json_decref(body);
 }
 

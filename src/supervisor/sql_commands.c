@@ -486,11 +486,11 @@ sql_commands_got(Supervisor *supervisor, const json_t *message)
 static bool
 is_site_body(RestCall call, const json_t *body)
 {
-	size_t n_known = json_is_string(json_object_get(body, "target_site"));
+	size_t n_known = json_is_string(json_object_get(body, "target_site")) +
+					 json_is_boolean(json_object_get(body, "accept_data_loss"));
 
 	if (call == REST_SITE_FAILOVER)
-		n_known += json_is_boolean(json_object_get(body, "accept_data_loss")) +
-				   json_is_boolean(json_object_get(body, "other_site_is_off"));
+		n_known += json_is_boolean(json_object_get(body, "other_site_is_off"));
 	return json_object_size(body) == n_known;
 }
 
@@ -540,8 +540,8 @@ sql_commands_call(Supervisor *supervisor, RestCall call, const json_t *body, Res
 						 NULL, NULL);
 	else if (call != REST_MEMBER_ACTION && !is_site_body(call, body))
 		answer = refusal(ANSWER_INVALID,
-						 "the body can have only the string \"target_site\" and, for a failover, "
-						 "the booleans \"accept_data_loss\" and \"other_site_is_off\"",
+						 "the body can have only the string \"target_site\", the boolean "
+						 "\"accept_data_loss\" and, for a failover, \"other_site_is_off\"",
 						 NULL, NULL);
 	else if (json_object_update(arguments, (json_t *) body) != 0)
 		answer = refusal(ANSWER_NO_RESOURCES, "out of memory", NULL, NULL);

@@ -525,7 +525,7 @@ test_moves(void **state)
 	give(node, HA_COMMAND_FLUSH_SWITCHOVER, "", false);
 	assert_string_equal(answer_of(node)->text, "no switchover is scheduled");
 
-	/* an operator may lose writes, and is told */
+	/* an operator may lose writes only by accepting that, and is told */
 	put_config(node, "{\"ttl\":20,\"loop_wait\":5,\"retry_timeout\":5,\"synchronous_mode\":true}");
 	store_put(current_scope, "leader", "node2");
 	store_put(current_scope, "status", "{\"optime\":1100}");
@@ -533,9 +533,15 @@ test_moves(void **state)
 	run_until(node, host_view(node->host)->sync.exists);
 	give(node, HA_COMMAND_FAILOVER, "node3", false);
 	answer = answer_of(node);
+	assert_false(answer->ok);
+	assert_non_null(strstr(answer->detail, "node3 is not a synchronous standby"));
+	assert_true(submit_request(node, &(HaCommand){ .id = (uint64_t) node->n_answers + 200,
+												   .kind = HA_COMMAND_FAILOVER,
+												   .candidate = "node3",
+												   .accepts_loss = true }));
+	answer = answer_of(node);
 	assert_true(answer->ok);
-	assert_non_null(strstr(answer->text, "failover to node3 accepted; it is not a synchronous standby: "
-	                                     "100 bytes of WAL or more may be lost"));
+	assert_non_null(strstr(answer->text, "at least 100 bytes"));
 }
 
 static void
