@@ -69,3 +69,23 @@ COMMENT ON FUNCTION patroni.failover IS
 'make the candidate the leader although the cluster is not healthy; a possible loss needs accept_data_loss';
 COMMENT ON FUNCTION patroni.promote_cluster IS
 'make this standby cluster accept writes; without contact with its source, this needs accept_data_loss';
+
+-- Abandoned commits -------------------------------------------------------------
+
+-- A running server keeps the library that it was started with.
+DO $$
+BEGIN
+    CREATE FUNCTION patroni.release_commit(pid pg_catalog.int4)
+    RETURNS pg_catalog.bool
+    LANGUAGE c VOLATILE STRICT PARALLEL SAFE SECURITY INVOKER NOT LEAKPROOF COST 1
+    AS 'MODULE_PATHNAME', 'patroni_release_commit';
+EXCEPTION WHEN undefined_function THEN
+    RAISE object_not_in_prerequisite_state USING
+        MESSAGE = 'version 1.6 of extension "patroni_bgw" needs a newer library than this server has loaded',
+        DETAIL = 'The server was started before patroni_bgw was upgraded.',
+        HINT = 'Restart the members with "patroni_ctl restart --rolling", then repeat the command.';
+END
+$$;
+COMMENT ON FUNCTION patroni.release_commit IS
+'terminate a backend whose commit waits for a standby; the commit becomes visible, and a failover can lose it';
+REVOKE ALL ON FUNCTION patroni.release_commit FROM PUBLIC;

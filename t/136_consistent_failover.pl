@@ -172,6 +172,39 @@ like(finish($retry), qr/^25006 /, 'a retry that outlasts the lease fails, althou
 finish($first);
 lease('never');
 
+# --- abandoned commits ---
+
+$node->safe_psql('postgres', 'CREATE EXTENSION patroni_bgw');
+stall();
+
+my @abandoned = map { start(session(), "INSERT INTO t VALUES ($_)") } 21 .. 23;
+
+for my $commit (@abandoned)
+{
+	waits($commit, 'SyncRep') or die 'the commit does not wait';
+	$node->safe_psql('postgres', "SELECT pg_cancel_backend($commit->{pid})");
+}
+finish($_) for @abandoned;
+
+my $too_many = qr/^55000 .*the synchronous standbys do not confirm commits/;
+my $local = session();
+
+like(ask(session(), 'INSERT INTO t VALUES (24)'), $too_many, 'while several abandoned commits wait, a further one is refused');
+is(ask(session(), 'SELECT count(*) FROM t WHERE id > 20'), 0, '... but not a read');
+ask($local, 'SET synchronous_commit = local');
+is(ask($local, 'INSERT INTO t VALUES (5)'), 'done', '... nor a commit that needs no standby');
+like(ask($local, "SELECT patroni.release_commit($abandoned[0]{pid})"), qr/^42501 /, 'an application cannot release one');
+is($node->safe_psql('postgres', "SELECT patroni.release_commit($local->{pg_pid}), patroni.release_commit(0)"), 'f|f', 'other processes are left alone');
+is($node->safe_psql('postgres', "SELECT patroni.release_commit($abandoned[0]{pid})"), 't', 'the operator can');
+await("SELECT count(*) = 0 FROM pg_stat_activity WHERE pid = $abandoned[0]{pid}");
+is(ask(session(), 'SELECT array_agg(id)::text FROM t WHERE id > 20'), '{21}', '... which makes that commit visible');
+
+my $next = start(session(), 'INSERT INTO t VALUES (24)');
+
+ok(waits($next, 'SyncRep'), '... and leaves room for another');
+resume();
+is(finish($next), 'done', 'it succeeds when the standby is back');
+
 # --- sequences ---
 
 ask(session(), q{SELECT nextval('confirmed')});
@@ -242,8 +275,9 @@ ask($blocker, $_) for 'BEGIN', 'LOCK numbered';
 ask($in_block, $_) for 'BEGIN', 'DECLARE c CURSOR FOR SELECT 1';
 $large->begin_work;
 my ($dump, $locker, $late) = map { session() } 1 .. 3;
-ask($_, 'BEGIN ISOLATION LEVEL REPEATABLE READ') for $dump, $locker, $late;
-ask($dump, 'SELECT 1');
+ask($_, 'BEGIN ISOLATION LEVEL REPEATABLE READ') for $locker, $late;
+$dump->begin_work;
+ask($dump, $_) for 'SET TRANSACTION ISOLATION LEVEL REPEATABLE READ', 'SELECT 1';
 ask($locker, 'SELECT pg_advisory_lock(2), pg_advisory_lock_shared(3, 4)');
 my $descriptor = $large->pg_lo_open(4711, $large->{pg_INV_READ});
 $request = start($running, q{DO $$ BEGIN PERFORM FROM numbered; PERFORM count_rows(); END $$});
@@ -261,7 +295,8 @@ like(ask($in_block, 'SELECT 1'), $refused, '... but its transaction gets no new 
 is(ask($dump, 'SELECT count(*) > ? FROM t', 0), 1, 'a snapshot from under the lease can be read');
 ok(defined $dump->pg_lo_open(4711, $dump->{pg_INV_READ}), '... with its large objects');
 like(ask($dump, 'SELECT * FROM t FOR UPDATE'), $refused, '... but not locked');
-ask($dump, $_) for 'ROLLBACK', 'BEGIN ISOLATION LEVEL REPEATABLE READ';
+$dump->rollback;
+ask($dump, 'BEGIN ISOLATION LEVEL REPEATABLE READ');
 like(ask($dump, 'SELECT 1'), $refused, 'refused: the next transaction of that session');
 like(ask($late, 'SELECT 1'), $refused, 'refused: a transaction that had no snapshot yet');
 like(ask($locker, 'SELECT 1'), $refused, 'refused: an old snapshot in a session that holds advisory locks');

@@ -90,6 +90,9 @@ typedef struct FenceShared
 	 */
 	pg_atomic_uint32 disconnects_writers;
 
+	/* The number of commits that wait without a client (abandoned.c).  Only backends use it. */
+	pg_atomic_uint32 n_abandoned;
+
 	/*
 	 * For each of the MaxBackends entries of ProcGlobal->allProcs: the PID of a process that must
 	 * disconnect its client, or 0.  The worker writes it, through FENCE_REQUESTS_NAME, and that

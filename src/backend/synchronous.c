@@ -56,6 +56,7 @@
 
 #include "base/clock.h"
 #include "node/commit_gate.h"
+#include "backend/abandoned.h"
 #include "backend/citus/citus_fence.h"
 #include "backend/consistency.h"
 #include "backend/fence_shared.h"
@@ -310,10 +311,15 @@ release_client(const siginfo_t *info)
 	if (!is_deferring || deferred_us == 0 || has_released_client || !consistency_is_enabled)
 		return true;
 	left_us = has_timer ? deferred_us + RELEASE_AFTER_US - clock_now_us() : 0;
-	if (left_us <= 0 && *my_wait_event_info == WAIT_EVENT_SYNC_REP)
-		has_released_client = shutdown(MyProcPort->sock, SHUT_RDWR) == 0;
-	else
+	if (left_us > 0 || *my_wait_event_info != WAIT_EVENT_SYNC_REP)
 		signals_wake_in(Max(left_us, RELEASE_CHECK_US));
+	else
+	{
+		/* it fails if the client has reset the connection already */
+		(void) shutdown(MyProcPort->sock, SHUT_RDWR);
+		has_released_client = true;
+		abandoned_begin();
+	}
 	return true;
 }
 
@@ -324,7 +330,7 @@ release_client(const siginfo_t *info)
 static bool
 keep_back_signal(const siginfo_t *info)
 {
-	if (!is_deferring || can_still_abort())
+	if (!is_deferring || can_still_abort() || abandoned_is_release(info))
 		return true;
 	if (info->si_signo == SIGINT)
 		has_deferred_cancel = true;
@@ -398,9 +404,12 @@ synchronous_end(bool is_durable)
 	if (likely(deferred_us == 0))
 		return;
 	if (has_released_client)
+	{
+		abandoned_end();
 		ereport(LOG, (errmsg("disconnected a client whose commit was interrupted while it waited "
 							 "for a synchronous standby"),
 					  errdetail("The commit remained invisible until that wait ended.")));
+	}
 	deferred_us = 0;
 	if (has_deferred_cancel && (!is_durable || has_released_client))
 		QueryCancelPending = InterruptPending = true;
@@ -437,11 +446,11 @@ lonely_since_us(void)
 	return n_candidates < SyncRepConfig->num_sync ? standbys.since_us : 0;
 }
 
-/* Would a commit wait for standbys that have been missing for too long? */
+/* Would a commit wait for standbys that have been missing, or silent, for too long? */
 bool
 synchronous_is_lonely(void)
 {
-	return lonely_since_us() != 0;
+	return lonely_since_us() != 0 || abandoned_are_too_many();
 }
 
 /* Raise an error when it is so. */
@@ -452,7 +461,10 @@ synchronous_refuse_lonely(const char *what)
 	int64		alone_us = clock_now_us() - since_us;
 
 	if (since_us == 0)
+	{
+		abandoned_refuse(what);
 		return;
+	}
 	pg_atomic_fetch_add_u64(&patroni_fence_shared()->refused_lonely, 1);
 	ereport(ERROR,
 			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),

@@ -255,7 +255,8 @@ judge_running_leader(Judgement *judgement)
 					"commits on primary \"%s\" wait for the witness DCS or for a standby", name);
 	else if (commits_are_blocked(facts))
 		verdict_add(judgement, REASON_COMMITS_BLOCKED, name,
-					"Start or reconnect a standby. For details: TABLE patroni.synchronous",
+					"Start or reconnect a standby. For details: TABLE patroni.synchronous. To end "
+					"a waiting commit that blocks others: SELECT patroni.release_commit(PID)",
 					"commits on primary \"%s\" wait for a standby that does not respond", name);
 	else
 		return WRITES_ACCEPTED;
