@@ -67,6 +67,16 @@ check_is_down(Ctl *ctl, const Voter *primary)
 					  primary->name, primary->api_url);
 }
 
+/* Is there no lease to end, so that an ordinary failover does what was asked for? */
+bool
+lost_primary_is_gone(const CtlCluster *cluster)
+{
+	Voters voters;
+
+	voters_from_text(&voters, cluster->groups[0].view.voters_json);
+	return voters.state != VOTERS_ACTIVE && !cluster->groups[0].view.has_leader;
+}
+
 /* May the lease be ended?  Asks the operator, unless --force is given.  False has been reported. */
 bool
 lost_primary_confirm(Ctl *ctl, const CtlCluster *cluster)
