@@ -77,7 +77,7 @@ DO $$
 BEGIN
     CREATE FUNCTION patroni.release_commit(pid pg_catalog.int4)
     RETURNS pg_catalog.bool
-    LANGUAGE c VOLATILE STRICT PARALLEL SAFE SECURITY INVOKER NOT LEAKPROOF COST 1
+    LANGUAGE c VOLATILE STRICT PARALLEL UNSAFE SECURITY INVOKER NOT LEAKPROOF COST 1
     AS 'MODULE_PATHNAME', 'patroni_release_commit';
 EXCEPTION WHEN undefined_function THEN
     RAISE object_not_in_prerequisite_state USING

@@ -71,7 +71,7 @@ for library in "$@"; do
 
 	# 2. it shows what the server must find, and nothing else
 	case $label in
-		patroni_worker*) allowed='^(Pg_magic_func|_PG_init|patroni_worker_main|patroni_slot_(copier|maker)_main|patroni_wal_switch_main|patroni_warm_(list|load|read)_main)$' ;;
+		patroni_worker*) allowed='^(Pg_magic_func|_PG_init|patroni_worker_main|patroni_slot_(copier|maker)_main|patroni_unlogged_check_main|patroni_wal_switch_main|patroni_warm_(list|load|read)_main)$' ;;
 		*) allowed='^(Pg_magic_func|_PG_init|_PG_archive_module_init|pg_finfo_patroni_.*|patroni_.*)$' ;;
 	esac
 	grep -Ev "$allowed" "$work/given" > "$work/found"

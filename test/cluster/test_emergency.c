@@ -361,7 +361,7 @@ cause_in_standbys(FindingId reason)
 	else
 		return false;
 	if (reason == REASON_DELAYED_NOT_STREAMING)
-		C("\"progress\":\"" PROGRESS_APPLY_DELAY "\"");
+		C("\"waits_for\":\"apply_delay\"");
 	return true;
 }
 

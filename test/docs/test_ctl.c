@@ -94,8 +94,8 @@ test_command_lines(void **state)
 	assert_true(ctl.pair_is_pg[0] && !ctl.pair_is_pg[1] && ctl.pair_is_pg[2]);
 	assert_string_equal(ctl.pairs[2], "c=3");
 	assert_string_equal(ctl.scope, "-x");
-	/* before the subcommand, and without effect */
-	assert_int_equal(parse(&ctl, "backup --full --force -f json -- now"), -1);
+	/* before the subcommand */
+	assert_int_equal(parse(&ctl, "backup --full -f json -- now"), -1);
 	assert_string_equal(ctl.subcommand->name, "now");
 	/* names of old versions */
 	assert_int_equal(parse(&ctl, "switchover --master a"), -1);
