@@ -20,6 +20,7 @@
 #include "cluster/text.h"
 #include "ctl/local_server.h"
 #include "ctl/restore/archive_reader.h"
+#include "ctl/restore/restore_clock.h"
 #include "ctl/restore/restore_timeline.h"
 
 #define LOCATION_RECORD_BYTES 1152 /* MAXPGPATH and the headers */
@@ -44,7 +45,17 @@ typedef struct Search
 	json_t *locations;		/* {directory: the first record that creates a tablespace there} */
 	int64_t point_us;		/* of the restore point, when it is found */
 	int64_t last_commit_us; /* 0 = none was read */
+	int64_t previous_us;	/* of the last record with a time; at first, of the backup */
+	int64_t max_step_us;	/* see TimeMatch */
 } Search;
+
+static void
+note_time(Search *search, int64_t wall_us)
+{
+	if (wall_us - search->previous_us > search->max_step_us)
+		search->max_step_us = wall_us - search->previous_us;
+	search->previous_us = wall_us;
+}
 
 /* WalScan.visit */
 static void
@@ -65,6 +76,8 @@ visit_record(void *context, const WalRecord *record)
 	if (record->start < search->backup_end)
 		return;
 	search->seen = record->start;
+	if (is_end || is_point)
+		note_time(search, record->wall_us);
 	if (record->start >= search->lsn ||
 		(is_point && search->name != NULL && strcmp(record->name, search->name) == 0))
 	{
@@ -96,6 +109,7 @@ read_wal(Search *search, const ControlFile *control, const json_t *plan, Error *
 	json_object_clear(search->locations);
 	search->stop = search->backup_end = plan_backup_end(plan);
 	search->has_tablespace = false;
+	search->previous_us = plan_backup_time(plan) * 1000000;
 	search->reader.range = restore_wal_range(plan, control->wal_segment_size, 0);
 	search->reader.range.may_end_early = strcmp(text_of(plan_request(plan), "kind"), "latest") != 0;
 	while (!search->reader.is_done && search->reader.scan.position < search->limit)
@@ -146,6 +160,18 @@ find_end(Search *search, const ControlFile *control, const json_t *plan, Error *
 }
 
 static bool
+check_clock(const Search *search, Error *error)
+{
+	const TimeMatch match = { .target_us = search->wall_us,
+							  .stop = search->stop,
+							  .start = search->seen,
+							  .wall_us = search->previous_us,
+							  .max_step_us = search->max_step_us };
+
+	return search->wall_us == INT64_MAX || restore_clock_check(&search->reader, &match, error);
+}
+
+static bool
 find_target(Search *search, const ControlFile *control, json_t *plan, bool may_choose, Error *error)
 {
 	char end[24];
@@ -175,7 +201,8 @@ find_target(Search *search, const ControlFile *control, json_t *plan, bool may_c
 								  search->reader.is_done ? search->seen : UINT64_MAX, error))
 		return false;
 	if (search->reader.is_done)
-		return plan_set_stop_lsn(plan, search->stop) == 0 || error_set(error, "out of memory");
+		return check_clock(search, error) &&
+			   (plan_set_stop_lsn(plan, search->stop) == 0 || error_set(error, "out of memory"));
 	error_set(error, "the target is not in the WAL that follows backup %s", plan_label(plan));
 	error_detail(error, "The archived WAL ends at %s (%s), and its last transaction ended at %s.",
 				 end, why.message, time);
