@@ -19,6 +19,7 @@ plan skip_all => 'the previous release is not built' unless has_old_release();
 
 my $hosts = Hosts->new;
 my $library = '/usr/lib/postgresql/' . Hosts::major() . '/lib';
+my $extensions = '/usr/share/postgresql/' . Hosts::major() . '/extension';
 my $units = 'patroni_supervisor@main patroni_store@main';
 my $psql = 'cd /; runuser -u postgres -- psql -XAtq';
 
@@ -35,7 +36,7 @@ sub use_release
 {
 	my ($name) = @_;
 
-	return on("cd /usr/releases/$name; install patroni_ctl patroni_store patroni_supervisor /usr/bin; install *.so $library");
+	return on("cd /usr/releases/$name; install patroni_ctl patroni_store patroni_supervisor /usr/bin; install *.so $library; install -m 644 *.control $extensions");
 }
 
 sub wait_for_leader { return $hosts->wait_for('the member leads', sub { ($hosts->try_on(1, 'sleep 0.5; patroni_ctl show-config; patroni_ctl list -f tsv'))[1] =~ /ttl:.*\tLeader\trunning/s }); }
@@ -81,7 +82,8 @@ sub keys_of
 # What "setup" writes for a new cluster.  A file outside /etc/patroni_bgw starts nothing.
 sub new_files
 {
-	my %options = (plain => '', secure => '--secure', backups => '--secure --backup-repository /var/lib/pgbackrest');
+	my ($plain) = @_;
+	my %options = (plain => $plain, secure => '--secure', backups => '--secure --backup-repository /var/lib/pgbackrest');
 
 	return map {
 		("setup $_" => [ settings_of(on("rm -f /root/new*; patroni_ctl setup $options{$_} --force --scope demo --members 10.0.0.1,10.0.0.2,10.0.0.3"
@@ -141,15 +143,16 @@ sub compare
 	return;
 }
 
-put_in_image('new', glob("$hosts->{directory}/image{/usr/bin,$library}/patroni_*"));
-put_in_image('old', glob(programs_of('old') . '/patroni_{ctl,store,supervisor,*.so}'));
+put_in_image('new', glob("$hosts->{directory}/image{/usr/bin,$library,$extensions}/patroni_*"));
+put_in_image('old', glob(programs_of('old') . '/patroni_{ctl,store,supervisor,*.so,*.control}'));
 $hosts->boot(1);
 
-my %new = new_files();
+# The release notes name this option for the profile that "setup --force" wrote before.
+my %new = new_files('--insecure');
 
 use_release('old');
 
-my %old = new_files();
+my %old = new_files('');
 
 on('patroni_ctl setup --force --scope demo --members 10.0.0.1 --clients 10.0.0.0/24 --secure');
 wait_for_leader();

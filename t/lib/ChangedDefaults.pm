@@ -9,7 +9,16 @@ use strict;
 use warnings;
 
 # The subjects, the lines that are gone (-) or new (+), and the reason.
-my @list = ();
+my @list = (
+	[ 'settings|setup .*', qr/^- (?:bootstrap[.]dcs[.])?(?:disk[.]prefer_writes|keep_logical_slots):/, 'these settings are retired' ],
+	[ 'setup .*', qr/^- (?:restapi[.]protect_config|\S+[.]patroni[.]protect_slot_copies):/, 'these protections always apply' ],
+	[ 'setup .*', qr/^- bootstrap[.]dcs[.](?:disk[.]protect_standbys|prevent_initdb):/, 'these protections are on by default' ],
+	[
+		'setup .*',
+		qr/^- bootstrap[.]dcs[.](?:switchover_warmup_timeout|postgresql[.](?:SECRET|use_pg_rewind|parameters[.](?:max_|tcp_keepalives_|wal_level)))/,
+		'every new cluster gets these settings'
+	],
+	[ 'settings', qr/^[+] (?:accept_unlogged_loss:|disk[.]SECRET) false/, 'a loss must be accepted with these new settings' ]);
 my %is_seen;
 
 # Why that line differs from that release's; undef if no entry explains it.
