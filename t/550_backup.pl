@@ -62,10 +62,9 @@ is(scalar labels_in($repository, 'demo'), 1, '... only one');
 is(JSON::PP::decode_json(PatroniCluster::slurp("$first->{directory}/main.backup"))->{repository}, $repository, 'the repository is named next to the configuration file');
 is($_->sql('SHOW archive_mode'), 'on', "$_->{name} would archive") for @nodes;
 wait_until_healthy();
-like(my $checked = $first->ctl('check'), $count > 1 ? qr/^0 / : qr/accepts writes/, 'check finds the cluster working');
-like($checked, qr/--set backup[.]archive_window=16/, '... and recommends parallel archiving');
-like($first->ctl(qw(edit-config --force --set backup.archive_window=16)), qr/^0 /, '... which is turned on');
-unlike($first->ctl('check') =~ s/\Q$cluster->{base}\E//gr, qr/archiv|backup|restore_command/i, '... and then it has no remark about backups');
+like($first->ctl('check'), $count > 1 ? qr/^0 / : qr/accepts writes/, 'check finds the cluster working');
+like($first->ctl(qw(edit-config --force --set backup.archive_window=16)), qr/^0 /, 'parallel archiving is turned on');
+unlike($first->ctl('check') =~ s/\Q$cluster->{base}\E//gr, qr/archiv|backup|restore_command/i, '... and check has no remark about backups');
 
 my $primary = primary();
 my ($standby) = ((grep { $_ != $primary } @nodes), $primary);

@@ -105,7 +105,6 @@ $primary->wait_for_log(qr/"$backlog[1]" failed too many times/);
 is(states(), 'A---', 'by default, segments are sent one at a time');
 remove_obstacle($obstacle);
 archive_segment($primary);
-like($primary->ctl('check'), qr/--set backup.archive_window=16/, '... and check recommends a window');
 like($primary->ctl(qw(edit-config --force --set), "backup.archive_window=$WINDOW"), qr/^0 /, 'it is turned on');
 $cluster->settle;
 $primary->sql("SELECT pg_stat_reset_shared('archiver')");

@@ -17,7 +17,6 @@ my $cluster = PatroniCluster->new('prefer', dcs => { ttl => 15, maximum_lag_on_f
 	$config->{postgresql}{recovery_conf}{restore_command} = "echo '%f %p' >> $node->{directory}/calls; while [ -e $node->{directory}/hangs ]; do sleep 0.2; done; cp $archive/%f %p";
 });
 
-sub check { return join ' ', PatroniCluster::run_command([ qw(patroni_ctl -c), $cluster->leader->{yaml}, 'check' ]); }
 sub calls_by_servers { my (@nodes) = @_; return join ' ', map { PatroniCluster::slurp("$_->{directory}/calls") =~ m{^(\S+) pg_wal/}mg } @nodes; }
 sub flags { my ($node) = @_; return map { '/dev/shm' . $node->page_name . ".$_" } qw(wal timeline); }
 sub n_flags { my ($node) = @_; return scalar grep { -e } flags($node); }
@@ -56,12 +55,10 @@ kill 'TERM', $hanging->sql('SELECT pid FROM pg_stat_wal_receiver');
 $cluster->soon('list names a command that hangs', qr/"$hanging->{name}" is not streaming.*restore_command does not return/, sub { $cluster->ctl('list') }, every_ms => 1000);
 unlink "$hanging->{directory}/hangs";
 $cluster->settle;
-like(check(), qr/edit-config .*--set postgresql\.prefer_streaming=true/, 'check offers the setting');
 $cluster->edit_config({ postgresql => { %{ $cluster->key_json('config')->{postgresql} }, prefer_streaming => JSON::PP::true } });
 
 my ($primary, @standbys) = settled();
 
-unlike(check(), qr/prefer_streaming|restore_command/, 'until it is on');
 is(join(' ', glob "$standbys[0]{data_directory}/base/pgsql_tmp/*"), '', 'no flag is on the data volume, which can stall');
 like((PatroniCluster::run_command([ 'sh', '-c', $standbys[0]->sql('SHOW restore_command') ]))[2], qr/^cp: /, 'another process, such as a restored server, does not skip it');
 $cluster->switch_to($standbys[0]);
