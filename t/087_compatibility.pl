@@ -31,6 +31,8 @@ my @clusters = map {
 		my $block = "$node->{directory}/block";
 
 		$config->{restapi}{authentication} = { username => 'operator', password => 'compatible' };
+		# we add these to a new cluster that lacks them
+		$config->{bootstrap}{dcs}{postgresql}{parameters}{"tcp_keepalives_$_"} = 0 for qw(idle interval count);
 		$config->{tags} = { rack => 'b', nice => JSON::PP::true, number => 7 };
 		# lets a test hold a start for as long as this file is there
 		$config->{postgresql}{recovery_conf} =

@@ -83,6 +83,13 @@ sub reconfigure
 	return $hosts->on($host, 'systemctl reload patroni_supervisor@main');
 }
 
+sub set_mode
+{
+	my ($host, $mode) = @_;
+
+	return reconfigure($host, sub { s/^multisite:\n(?:  mode: .*\n)?/multisite:\n  mode: $mode\n/m });
+}
+
 # --- setting up ---
 
 $hosts->boot($_) for $north, $south, $third;
@@ -95,7 +102,7 @@ $hosts->soon('the longer ttl is in effect', qr/^0 t/, sub { $hosts->run_sql($nor
 my $started = $hosts->run_sql($north, 'SELECT pg_postmaster_start_time()');
 
 $heading = 'Setting up';
-my $setup = fetch('patroni_ctl setup --site') . ' --automatic-site-failover';
+my $setup = fetch('patroni_ctl setup --site');
 
 like($hosts->run_on($north, $setup =~ s/,10\.0\.0\.3//r), qr/^1 .*a third place/s, 'a witness in two places is refused');
 like($hosts->run_on($north, $setup =~ s/--members \S+/--members 10.0.0.2,10.0.0.4/r), qr/^1 .*two nodes cannot keep a quorum/s, 'so is a site of two nodes');
@@ -127,7 +134,7 @@ like($hosts->on($south, 'patroni_ctl show-config'), qr/primary_start_timeout: 77
 
 my $list = fetch('patroni_ctl list');
 
-$hosts->soon('list shows both sites', qr/Standby Leader.*\| north \| primary \| accepts writes \| 10\.0\.0\.1 .*\| south \| standby \| streaming .*\| automatic \|/s,
+$hosts->soon('list shows both sites', qr/Standby Leader.*\| north \| primary \| accepts writes \| 10\.0\.0\.1 .*\| south \| standby \| streaming .*\| manual /s,
 	sub { $hosts->run_on($south, $list) });
 $hosts->soon('so does SQL', qr/^0 north\|t\|primary\|accepts writes\|\nsouth\|f\|standby\|streaming\|t\s*$/,
 	sub { $hosts->run_sql($north, 'SELECT name, is_local, role, state, can_take_over FROM patroni.site') });
@@ -139,9 +146,9 @@ my $check = fetch('patroni_ctl check');
 
 $hosts->soon('check finds only that a site of one node has no standby', qr/no standby can take over.*problems: 1\b/s, sub { $hosts->run_on($south, $check) });
 $heading = 'Modes';
-reconfigure($south, sub { s/mode: automatic/mode: manual/ });
-$hosts->soon('check compares the sites', qr/multisite\.mode is "automatic" in site "north", but "manual" in site "south"/, sub { $hosts->run_on($north, $check) });
-reconfigure($north, sub { s/mode: automatic/mode: manual/ });
+set_mode($south, 'automatic');
+$hosts->soon('check compares the sites', qr/multisite\.mode is "manual" in site "north", but "automatic" in site "south"/, sub { $hosts->run_on($north, $check) });
+set_mode($south, 'manual');
 
 $hosts->on($third, 'systemctl stop patroni_store@witness');
 $hosts->soon('a missing server of the witness is a reason', qr/witness DCS server 10\.0\.0\.3:2391 does not vote/, sub { $hosts->run_sql($north, 'TABLE patroni.health_reason') });
@@ -182,7 +189,7 @@ like($hosts->run_on($north, fetch('patroni_ctl site-failover'), input => "y\n"),
 # --- returning to one site ---
 
 $heading = 'Returning to one site';
-reconfigure($_, sub { s/mode: manual/mode: observe/ }) for $north, $south;
+set_mode($_, 'observe') for $north, $south;
 $hosts->soon('the primary site is no longer fenced', qr/^0 .*without the site lease/s, sub { $hosts->run_sql($south, 'SELECT reason FROM patroni.site WHERE is_local') });
 $hosts->power_off($north);
 reconfigure($south, sub { s/^multisite:\n(?: .*\n)*//m });

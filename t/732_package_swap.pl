@@ -111,8 +111,8 @@ swap(1, 'patroni-bgw-compat', 'patroni_supervisor');
 settled(2, 'both members are swapped');
 switch_to(1, 'a switchover between them');
 like($hosts->run_on(1, 'curl -s http://10.0.0.1:8008/metrics'), qr/^patroni_master[{].* 1$/m, 'the old metric exists');
-like($hosts->run_on(1, 'patronictl list'), qr/^0 .*Replica +\| running .*/s, 'patronictl finds the file, and has the table of 3.0');
-like($hosts->run_on(1, 'PATRONI_COMPAT_VERSION=4.0.7 patronictl list'), qr/^0 .*Replica +\| streaming/s, 'or that of another version');
+like($hosts->run_on(1, 'patronictl list'), qr/^0 .*Sync Standby +\| running .*/s, 'patronictl finds the file, and has the table of 3.0');
+like($hosts->run_on(1, 'PATRONI_COMPAT_VERSION=4.0.7 patronictl list'), qr/^0 .*Quorum Standby +\| streaming/s, 'or that of another version');
 
 $hosts->on(1, "systemctl stop $unit{1}");
 has_address(2, "the primary's service is stopped");
@@ -141,7 +141,7 @@ $hosts->soon('a member waits for its address', qr/waiting until "10.0.0.2" is an
 $hosts->on(2, "ip address add $interface");
 settled(1, 'the address has come');
 is($hosts->on(2, "systemctl show -P NRestarts $unit{2}"), 0, 'the supervisor has not exited meanwhile');
-like($hosts->run_on(1, 'patroni --version; patronictl version; patroni_ctl version'), qr/^0 patroni (\S+)\npatronictl version \1\npatroni_ctl version 1[.]/,
+like($hosts->run_on(1, 'patroni --version; patronictl version; patroni_ctl version'), qr/^0 patroni (\S+)\npatronictl version \1\npatroni_ctl version 2[.]/,
 	"Patroni's two names print one version");
 
 like($hosts->run_on(2, "cd /; PGPASSWORD=rep-pass runuser -u postgres -- /usr/share/patroni/pg_clonecluster_patroni --scope=9-older --datadir=/var/lib/postgresql/older"

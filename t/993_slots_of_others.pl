@@ -5,9 +5,9 @@ use warnings;
 
 use PatroniCluster;
 use Test::More;
-use TwoReleases qw(install programs_of start_with use_old_release use_own_server);
+use TwoReleases qw(has_old_release install programs_of start_with use_own_server);
 
-plan skip_all => 'release 1.8.0 is not built' unless use_old_release('1.8.0');
+plan skip_all => 'the previous release is not built' unless has_old_release();
 
 my $cluster = do {
 	local $ENV{PATRONI_SUPERVISOR} = programs_of('old') . '/patroni_supervisor';
