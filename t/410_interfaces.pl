@@ -161,8 +161,9 @@ none('command without its REST call',
 	grep { m{^GET (/.*)} ? index(PatroniCluster::slurp('src/rest/rest.c'), "\"$1\"") < 0 : !$is_call{$_} } @rest_used);
 none('command that patroni_ctl lacks', grep { !ctl_has($_) } @ctl_used);
 
+# Like pg_terminate_backend(), release_commit() signals a backend of its own server.
 none('SQL function that executes a command without a row',
-	grep { !exists $template{$_} } sql_lines("SELECT proname $functions AND (proparallel = 'u' OR prosrc = 'patroni_command')"));
+	grep { !exists $template{$_} && $_ ne 'release_commit' } sql_lines("SELECT proname $functions AND (proparallel = 'u' OR prosrc = 'patroni_command')"));
 none('REST call without a command', grep { !$is_rest_used{$_} && !$other_rest{$_} } keys %is_call);
 none('command of patroni_ctl that SQL lacks', grep { !$is_ctl_used{$_} && !$other_ctl{$_} } @ctl_commands);
 none('missing view or function for a command of patroni_ctl', grep { !ref && !$is_view{$_} && !exists $arguments{$_} } values %other_ctl);

@@ -19,7 +19,7 @@ sub site
 		my (undef, $config) = @_;
 
 		$witness //= { %{ $config->{etcd3} } };
-		$config->{multisite} = { name => $name, scope => 'witness', etcd3 => $witness, ttl => 900 };
+		$config->{multisite} = { name => $name, mode => 'automatic', scope => 'witness', etcd3 => $witness, ttl => 900 };
 	});
 }
 

@@ -22,7 +22,7 @@ sub site
 
 		$witness //= { %{ $config->{etcd3} } };
 		$repository //= PatroniCluster::make_directory("$node->{cluster}{base}/repository");
-		$config->{multisite} = { name => $name, scope => 'witness', etcd3 => $witness, ttl => 2 * $config->{bootstrap}{dcs}{ttl},
+		$config->{multisite} = { name => $name, mode => 'automatic', scope => 'witness', etcd3 => $witness, ttl => 2 * $config->{bootstrap}{dcs}{ttl},
 			maximum_lag_on_failover => '1MB' };
 		$config->{bootstrap}{dcs}{backup} = { repository => $repository, interval => 0 };
 		small_wal(@_);

@@ -77,7 +77,7 @@ mkdir "$base/data/$_" for qw(base base/5);
 PatroniCluster::spew("$base/data/base/5/16384_init", '');
 PatroniCluster::spew("$base/data/base/5/16384", "\0" x 8192);
 like(check('migration'), qr/^0 .*accept_unlogged_loss=true/s, 'the consent to empty unlogged tables is offered');
-is(check('migration', dynamic => '{"accept_unlogged_loss": true}'), '0 ', 'unless it is given');
+is(check('migration', dynamic => '{"accept_unlogged_loss": true, "synchronous_mode": false}'), '0 ', 'unless it is given');
 unlink "$base/data/base/5/16384";
 
 # The beginning of a slot's file: four fields, the name, and the database.

@@ -20,12 +20,13 @@ $old->sql('CREATE TABLE filler (n int)');
 $cluster->settle;
 
 # Only node3 is sent the next WAL, which stays in its socket.  It has no commit, so none waits.
+# It is less than 32 kB: with more, pqReadData() reads on to the end of the stream, and discards it.
 my $receiver = $ahead->sql('SELECT pid FROM pg_stat_wal_receiver');
 my $sender = $old->sql("SELECT pid FROM pg_stat_replication WHERE application_name = '$behind->{name}'");
 kill 'STOP', $receiver, $sender;
 push @{ $ahead->{frozen} }, $receiver, $sender;
 my $lsn = $old->sql('SELECT pg_current_wal_insert_lsn()');
-$old->sql('BEGIN; INSERT INTO filler SELECT generate_series(1, 400); ROLLBACK');
+$old->sql('BEGIN; INSERT INTO filler SELECT generate_series(1, 300); ROLLBACK');
 $cluster->wait_for(
 	'the WAL is sent to node3',
 	sub {

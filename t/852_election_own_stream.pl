@@ -18,11 +18,12 @@ $old->sql('CREATE TABLE filler (n int)');
 $cluster->settle;
 
 # The next WAL stays in the candidate's socket.  It has no commit, so none waits.
+# It is less than 32 kB: with more, pqReadData() reads on to the end of the stream, and discards it.
 my $receiver = $candidate->sql('SELECT pid FROM pg_stat_wal_receiver');
 kill 'STOP', $receiver;
 push @{ $candidate->{frozen} }, $receiver;
 my $lsn = $old->sql('SELECT pg_current_wal_insert_lsn()');
-$old->sql('BEGIN; INSERT INTO filler SELECT generate_series(1, 400); ROLLBACK');
+$old->sql('BEGIN; INSERT INTO filler SELECT generate_series(1, 300); ROLLBACK');
 $old->wait_for_sql("SELECT count(*) = 2 FROM pg_stat_replication WHERE sent_lsn > '$lsn'::pg_lsn + 8192");
 $tagged->wait_for_sql("SELECT pg_last_wal_receive_lsn() > '$lsn'::pg_lsn + 8192");
 

@@ -342,8 +342,9 @@ refuse_mistakes(Ctl *ctl, const CtlCluster *cluster, const json_t *config, const
 	dynamic_warn_overridden(config, cluster->groups[0].config, ctl->document, &problems);
 	if (problems.count > 0)
 		program = client_program(ctl, cluster);
-	is_refused = is_refused && (program != CTL_PROGRAM_PATRONI ||
-								mask_find(config, cluster->groups[0].config, masked, sizeof(masked)));
+	is_refused =
+		is_refused && (program != CTL_PROGRAM_PATRONI ||
+					   mask_find(config, cluster->groups[0].config, masked, sizeof(masked)));
 	for (int i = 0; i < problems.count; i++)
 	{
 		const ConfigProblem *problem = &problems.items[i];

@@ -46,7 +46,7 @@ struct Peers
 	char cert[SETTINGS_PATH_MAX];
 	char key[SETTINGS_PATH_MAX];
 	char key_password[256];
-	bool verifies; /* the certificates of the others */
+	bool verifies;		  /* the certificates of the others */
 	OwnKeys witness_keys; /* its password is "" until they are made */
 	PeerRequest requests[PEER_REQUESTS_MAX];
 };

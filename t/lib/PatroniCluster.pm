@@ -1697,7 +1697,8 @@ sub passwords_in
 sub findings
 {
 	my ($self) = @_;
-	my $health = $self->rest('/overview')->{json}{health} // {};
+	my $login = $self->{config}{restapi}{authentication};
+	my $health = $self->rest('/overview', $login ? (auth => "$login->{username}:$login->{password}" =~ s/%/%25/gr) : ())->{json}{health} // {};
 	my %messages;
 
 	$messages{ $_->{code} } .= "$_->{message}\n" for map { @{ $health->{$_} // [] } } qw(reasons notes);
