@@ -266,7 +266,11 @@ cluster_utf8_length(const char *text)
 static bool
 is_control(const char *text)
 {
-	return (unsigned char) *text < 0x20 || *text == 0x7f;
+	const unsigned char *bytes = (const unsigned char *) text;
+
+	/* terminals also obey U+0080 to U+009F */
+	return bytes[0] < 0x20 || bytes[0] == 0x7f ||
+		   (bytes[0] == 0xc2 && bytes[1] >= 0x80 && bytes[1] <= 0x9f);
 }
 
 /*

@@ -17,6 +17,7 @@
 
 #include "cluster/ascii.h"
 #include "cluster/cluster.h"
+#include "cluster/cluster_internal.h"
 
 static void
 test_words(void **state)
@@ -32,6 +33,16 @@ test_words(void **state)
 	assert_int_equal(member_role_from_name("Primary"), ROLE_UNKNOWN);
 	assert_int_equal(member_state_from_name(NULL), MEMBER_STATE_UNKNOWN);
 	assert_string_equal(member_state_name((MemberState) 99), "unknown");
+}
+
+static void
+test_control_characters(void **state)
+{
+	char text[16];
+
+	(void) state;
+	cluster_text_copy(text, sizeof(text), "\033[J\302\233J\302\241");
+	assert_string_equal(text, "?[J??J\302\241");
 }
 
 /* Names are the same or not, in whatever locale; only some of these are installed. */
@@ -263,6 +274,7 @@ main(void)
 		cmocka_unit_test(test_host_port),
 		cmocka_unit_test(test_equality),
 		cmocka_unit_test(test_letter_case),
+		cmocka_unit_test(test_control_characters),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
