@@ -6,6 +6,7 @@ use warnings;
 
 use DBD::Pg qw(:async);
 use DBI;
+use IO::Socket::UNIX;
 use IPC::Run ();
 use Time::HiRes qw(usleep);
 
@@ -239,6 +240,23 @@ ok($node->poll_query_until('postgres', q{SELECT count(*) = 1 FROM pg_stat_activi
 resume();
 $copy->finish;
 like($copied, qr/^\d+$/, '... and returns the value then');
+
+# Parse, Bind, Execute and Flush, so that no commit precedes the result.
+for my $sql (q{SELECT nextval('keys') AS pipelined}, 'CALL give_key(NULL) -- pipelined')
+{
+	my $socket = IO::Socket::UNIX->new(Peer => $node->host . '/.s.PGSQL.' . $node->port) or die "could not connect: $!\n";
+	my $message = sub { my ($type, $body) = @_; return $type . pack('N', 4 + length $body) . $body; };
+	my $received = '';
+
+	$refiller = refill_unconfirmed();
+	syswrite $socket, $message->('', pack('N', 3 << 16) . "user\0app\0database\0postgres\0\0")
+	  . $message->(P => "\0$sql\0\0\0") . $message->(B => "\0" x 8) . $message->(E => "\0" x 5) . $message->(H => '');
+	ok($node->poll_query_until('postgres', q{SELECT count(*) = 1 FROM pg_stat_activity WHERE query LIKE '%pipelined' AND wait_event = 'SyncRep'}),
+		"$sql waits without a Sync message");
+	resume();
+	1 while $received !~ /SELECT 1\0|CALL\0/ && sysread $socket, $received, 4096, length $received;
+	like($received, qr/D\0\0\0.\0\x01\0\0\0.\d+C/s, '... and returns the value then');
+}
 
 ask(session(), q{SELECT nextval('confirmed')});
 stall();

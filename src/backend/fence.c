@@ -79,6 +79,7 @@
 #include "storage/latch.h"
 #include "storage/pmsignal.h"
 #include "tcop/dest.h"
+#include "tcop/pquery.h"
 #include "tcop/tcopprot.h"
 #include "tcop/utility.h"
 
@@ -976,14 +977,17 @@ refuse_to_go_on(void)
 }
 
 /*
- * In a transaction block, a client can use a sequence value without ever committing.  This is
- * called after a statement that returns rows.  It must not be called for nested statements,
- * because each call examines all locks of the transaction.
+ * In a transaction block, a client can use a sequence value without ever committing.  So can a
+ * client of the extended protocol that sends Flush instead of Sync; only the portal of a simple
+ * query is invisible (exec_simple_query() in postgres.c).  This is called after a statement that
+ * returns rows.  It must not be called for nested statements, because each call examines all locks
+ * of the transaction.
  */
 static void
 after_rows_for_client(SequenceUse least_use)
 {
-	if (unlikely(sequence_use >= least_use) && IsTransactionBlock())
+	if (unlikely(sequence_use >= least_use) &&
+		(IsTransactionBlock() || (ActivePortal != NULL && ActivePortal->visible)))
 		wait_for_sequences();
 }
 
