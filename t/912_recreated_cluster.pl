@@ -9,7 +9,9 @@ use Test::More;
 
 plan skip_all => 'Patroni is not installed' unless PatroniCluster::program('patronictl');
 
-my $cluster = PatroniCluster->new('recreated', members => 2, dcs => { ttl => 20, retry_timeout => 8, synchronous_mode => JSON::PP::true },
+# With prevent_initdb, no node of this test would create a second cluster.
+my $cluster = PatroniCluster->new('recreated', members => 2,
+	dcs => { ttl => 20, retry_timeout => 8, synchronous_mode => JSON::PP::true, prevent_initdb => JSON::PP::false },
 	config => sub { $_[1]{restapi}{authentication} = { username => 'operator', password => 'rest' } });
 my ($one, $two) = $cluster->nodes;
 
