@@ -66,6 +66,7 @@ start($node);
 my $checksums = query($node, '', 'SHOW server_version_num') =~ /^0 1[5-7]/ ? 'off' : 'on';
 like(query($node, '', $facts), qr/^0 $checksums\|trust\s*$/, 'options of initdb override the defaults');
 like($node->ctl('check'), qr/without authentication, by the method "trust"/, 'check reports trust');
+like($node->ctl(qw(check --format=json)), qr/"code": ?"trust_authentication"/, '... with its code');
 $node->stop;
 
 # --- a new package leaves a supervisor running that could not start again ---
