@@ -34,6 +34,16 @@ has_field(const char *text, size_t length, const char *field)
 	return false;
 }
 
+/* Does the message report a termination or a cancel that has interrupted no later work? */
+static bool
+is_late_interrupt(const char *text, size_t length)
+{
+	/* COMMIT AND CHAIN and COMMIT PREPARED leave an open transaction that has done nothing */
+	if (has_field(text, length, "C57P01"))
+		return !FirstSnapshotSet;
+	return has_field(text, length, "C57014") && !IsTransactionOrTransactionBlock();
+}
+
 /*
  * Call this for an ErrorResponse that follows a commit, before the next ReadyForQuery.  If it reports
  * an interrupt that no later work has suffered, replace it with a static one that reports an unknown
@@ -42,10 +52,7 @@ has_field(const char *text, size_t length, const char *field)
 void
 late_interrupt_rewrite(const char **text, size_t *length)
 {
-	/* COMMIT AND CHAIN and COMMIT PREPARED leave an open transaction that has done nothing */
-	if (has_field(*text, *length, "C57P01")
-			? FirstSnapshotSet
-			: !has_field(*text, *length, "C57014") || IsTransactionOrTransactionBlock())
+	if (!is_late_interrupt(*text, *length))
 		return;
 	*text = unknown_outcome;
 	*length = sizeof(unknown_outcome);
